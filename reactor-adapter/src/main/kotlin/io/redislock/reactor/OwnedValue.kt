@@ -1,5 +1,6 @@
 package io.redislock.reactor
 
+import io.redislock.LockNotAcquiredException
 import io.redislock.LockUnavailableException
 import io.redislock.reactor.internal.kept.Awaiter
 import kotlin.coroutines.Continuation
@@ -7,9 +8,11 @@ import kotlin.coroutines.CoroutineContext
 import kotlin.coroutines.resume
 import kotlin.coroutines.resumeWithException
 import kotlin.coroutines.suspendCoroutine
+import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.reactor.ReactorContext
 import kotlinx.coroutines.suspendCancellableCoroutine
+import kotlinx.coroutines.withContext
 import kotlinx.coroutines.yield
 import org.reactivestreams.Subscription
 import reactor.core.CoreSubscriber
@@ -31,10 +34,15 @@ import reactor.util.context.Context
  *   cancelled -- value ---------------> CancellationException, discard(value), unless the Mono kept it
  * ```
  *
+ * Without a lock, it yields: the outcome may have come at once, and a loop would then keep its thread.
+ *
  * @param discard called on any thread with the value and the caller's Reactor context; must neither block nor throw
  */
 @JvmSynthetic
-internal suspend fun <T : Any> Mono<T>.awaitOwned(discard: (T, Context) -> Unit): T? {
+internal suspend fun <T : Any> Mono<T>.awaitOwned(discard: (T, Context) -> Unit): T? =
+    awaitOrDiscard(discard).also { if (it == null || it == false) yield() }
+
+private suspend fun <T : Any> Mono<T>.awaitOrDiscard(discard: (T, Context) -> Unit): T? {
     val context = currentCoroutineContext().reactor()
     val subscription = Disposables.swap()
     val ownership = Disposables.swap()
@@ -49,7 +57,7 @@ internal suspend fun <T : Any> Mono<T>.awaitOwned(discard: (T, Context) -> Unit)
         }
     } catch (failure: Throwable) { // such as a LinkageError after the subscription
         ownership.dispose()
-        if (failure is LockUnavailableException) yield() // If it came at once, a loop would keep its thread.
+        if (failure is LockUnavailableException || failure is LockNotAcquiredException) yield()
         throw failure
     }
 }
@@ -59,13 +67,18 @@ internal suspend fun <T : Any> Mono<T>.awaitOwned(discard: (T, Context) -> Unit)
  * reads a service file, possibly on an event loop, and if BlockHound forbids it there, it never works again.
  */
 @JvmSynthetic
-internal suspend fun <T : Any> Mono<T>.awaitValue(): T? = awaitOwned { _, _ -> }
+internal suspend fun <T : Any> Mono<T>.awaitValue(): T? = awaitOrDiscard { _, _ -> }
 
 /** As [awaitValue], but a cancelled coroutine subscribes and waits too. */
 @JvmSynthetic
 internal suspend fun <T : Any> Mono<T>.awaitDespiteCancel(): T? =
-    suspendCoroutine { continuation ->
-        contextWrite(continuation.context.reactor()).subscribeWith(Resuming<T>(continuation, Disposables.swap()) {})
+    try {
+        suspendCoroutine { waiting ->
+            contextWrite(waiting.context.reactor()).subscribeWith(Resuming<T>(waiting, Disposables.swap()) {})
+        }
+    } catch (refusal: LockUnavailableException) {
+        withContext(NonCancellable) { yield() }
+        throw refusal
     }
 
 /**

@@ -142,6 +142,8 @@ class ArchitectureTest {
         noClasses().that().resideInAPackage("io.redislock.reactor..")
                 .and().resideOutsideOfPackage(INTERNAL + "lettuce..")
                 .and().haveNameNotMatching(".*\\.(ReactiveRedisLocks|LocksBuilder|(Default)?FencedWrites)(\\$.*)?")
+                // asks Netty only whether the current thread is an event loop
+                .and().doNotHaveFullyQualifiedName(INTERNAL + "thread.SharedThread")
                 .should().dependOnClassesThat(resideInAnyPackage("io.lettuce..", "io.netty..", INTERNAL + "lettuce.."))
                 .check(MAIN);
     }

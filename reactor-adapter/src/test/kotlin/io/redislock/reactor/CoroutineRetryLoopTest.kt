@@ -3,18 +3,23 @@ package io.redislock.reactor
 import io.lettuce.core.RedisClient
 import io.redislock.LockUnavailableException
 import io.redislock.reactor.support.Deployment
+import io.redislock.reactor.support.VirtualLocks
 import io.redislock.testsupport.Await
 import io.redislock.testsupport.FaultProxy
 import io.redislock.testsupport.RedisServer
 import java.time.Duration
 import java.util.UUID
 import java.util.concurrent.CompletableFuture
+import java.util.concurrent.Executors
 import java.util.concurrent.atomic.AtomicInteger
 import kotlinx.coroutines.CompletableDeferred
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.asCoroutineDispatcher
 import kotlinx.coroutines.cancel
 import kotlinx.coroutines.channels.Channel
+import kotlinx.coroutines.ensureActive
+import kotlinx.coroutines.future.await
 import kotlinx.coroutines.future.future
 import kotlinx.coroutines.isActive
 import kotlinx.coroutines.launch
@@ -25,6 +30,8 @@ import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.extension.RegisterExtension
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.EnumSource
+import org.junit.jupiter.params.provider.ValueSource
+import reactor.core.publisher.Mono
 
 /** Workers that put a refused task back into their channel suspend nowhere but in the lock call. */
 internal class CoroutineRetryLoopTest {
@@ -46,6 +53,7 @@ internal class CoroutineRetryLoopTest {
             .closeTimeout(Duration.ofMillis(100)),
     )
     private val scope = CoroutineScope(Dispatchers.Default)
+    private val oneThread = deployment.closeAfterTest(Executors.newSingleThreadExecutor().asCoroutineDispatcher())
     private val key = UUID.randomUUID().toString()
 
     @AfterEach
@@ -80,6 +88,60 @@ internal class CoroutineRetryLoopTest {
         startRefusedWorkers(call)
 
         assertThat(scope.future { "ran" }).succeedsWithin(Await.PATIENCE).isEqualTo("ran")
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = [false, true])
+    fun holderRunsBesideALoopOnItsBusyKey(bareHandle: Boolean) {
+        val noWait = locks.defaults().noWait()
+        suspend fun tryOnce(): Boolean =
+            if (bareHandle) {
+                locks.acquireAndAwait(key, noWait)?.releaseAndAwait() == true
+            } else {
+                runCatching { locks.withLockAndAwait(key, noWait) { } }.isSuccess
+            }
+
+        val served = scope.future(oneThread) {
+            val held = checkNotNull(locks.acquireAndAwait(key))
+            val waiter = locks.withLock(key) { Mono.just(true) }.toFuture()
+            locks.queryAndAwait(key) // The waiter's own attempt is answered first.
+            launch { held.releaseAndAwait() }
+            while (!tryOnce()) ensureActive()
+            waiter.await()
+        }
+
+        assertThat(served).succeedsWithin(Await.PATIENCE).isEqualTo(true)
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    fun loopOnClosedLocksYields(call: Call) {
+        locks.close().block(Await.PATIENCE)
+
+        val ended = scope.future(oneThread) {
+            val other = launch { }
+            while (!other.isCompleted) {
+                ensureActive()
+                assertThat(runCatching { call.run(locks, key) }.exceptionOrNull())
+                    .isInstanceOf(LockUnavailableException::class.java)
+            }
+        }
+
+        assertThat(ended).succeedsWithin(Await.PATIENCE)
+    }
+
+    @Test
+    fun loopOnATakenKeyYieldsInMemory() {
+        VirtualLocks().use { virtual ->
+            val taken = scope.future(oneThread) {
+                virtual.locks.takeAndAwait(key, "theirs", Await.PATIENCE)
+                launch { virtual.locks.releaseAndAwait(key, "theirs") }
+                while (!virtual.locks.takeAndAwait(key, "ours", Await.PATIENCE)) ensureActive()
+                virtual.locks.queryAndAwait(key)
+            }
+
+            assertThat(taken).succeedsWithin(Await.PATIENCE).isEqualTo("ours")
+        }
     }
 
     private fun startRefusedWorkers(call: Call) {

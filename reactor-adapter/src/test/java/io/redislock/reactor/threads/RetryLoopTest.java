@@ -4,6 +4,8 @@ import static io.redislock.testsupport.Await.PATIENCE;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.lettuce.core.RedisClient;
+import io.netty.channel.DefaultEventLoop;
+import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.FencedWrites;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -15,12 +17,15 @@ import io.redislock.testsupport.RedisServer;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicIntegerArray;
 import java.util.stream.IntStream;
-import org.assertj.core.api.SoftAssertions;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -31,12 +36,12 @@ import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
+import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
-/** A caller that repeats a refused call at once must not keep its thread, which may be an event loop. */
+/** A caller that repeats a refused call at once must not keep a thread that others depend on. */
 class RetryLoopTest {
 
-    private static final int RETRIES = 1000;
     private static final Duration BRIEF = Duration.ofMillis(100);
 
     @RegisterExtension
@@ -45,6 +50,12 @@ class RetryLoopTest {
     private final FaultProxy proxy = deployment.closeAfterTest(FaultProxy.to(RedisServer.shared()));
     private final RedisClient client = deployment.closeAfterTest(RedisClient.create(proxy.uri()));
     private final String key = UUID.randomUUID().toString();
+    private final Disposable.Composite pipelines = Disposables.composite();
+
+    @AfterEach
+    void stopLoops() {
+        pipelines.dispose();
+    }
 
     @ParameterizedTest
     @ValueSource(ints = {8, 1000})
@@ -57,8 +68,6 @@ class RetryLoopTest {
                 .doFirst(() -> begun.complete(null)).then(locks.query(key)).thenReturn("done")).toFuture();
         assertThat(begun).succeedsWithin(PATIENCE);
         AtomicIntegerArray refusals = new AtomicIntegerArray(loops);
-        Disposable.Composite pipelines = Disposables.composite();
-        deployment.closeAfterTest((AutoCloseable) pipelines::dispose);
         CompletableFuture<Void> closed = locks.close().toFuture();
         // The reply to the query starts each loop on the event loop.
         IntStream.range(0, loops).forEach(loop -> pipelines.add(locks.query(key)
@@ -71,6 +80,80 @@ class RetryLoopTest {
 
         assertThat(running).succeedsWithin(PATIENCE).isEqualTo("done");
         assertThat(closed).succeedsWithin(PATIENCE);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"withLock", "withLocks", "acquire", "take"})
+    void unrelatedCallRunsBesideLoopsOnABusyKey(String operation) {
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client).closeTimeout(BRIEF));
+        RedisLock held = locks.acquireOrFail(key).block(PATIENCE);
+        pipelines.add(locks.acquire(key, locks.defaults().waitAtMost(Duration.ofHours(1))).subscribe());
+        LockOptions noWait = locks.defaults().noWait();
+        Mono<?> call = switch (operation) {
+            case "withLock" -> locks.withLock(key, noWait, Mono::just);
+            case "withLocks" -> locks.withLocks(List.of(key, key + ":b"), noWait, Mono::just);
+            case "acquire" -> locks.acquire(key, noWait);
+            default -> locks.take(key, "ours", PATIENCE);
+        };
+        AtomicIntegerArray rounds = new AtomicIntegerArray(16);
+
+        IntStream.range(0, rounds.length()).forEach(loop -> pipelines.add(locks.query(key)
+                .thenMany(call.doOnTerminate(() -> rounds.incrementAndGet(loop)).retry().repeat()).subscribe()));
+
+        Await.until("each loop goes round",
+                () -> IntStream.range(0, rounds.length()).allMatch(loop -> rounds.get(loop) > 100));
+        Deployment.assertLockWorks(locks, key + ":unrelated");
+        Deployment.assertStillHeld(held);
+    }
+
+    @Test
+    void slowLoopGivesAnEventLoopBack() {
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        locks.close().block(PATIENCE);
+        DefaultEventLoop loop = new DefaultEventLoop();
+        pipelines.add(() -> loop.shutdownGracefully(0, 0, TimeUnit.SECONDS));
+
+        pipelines.add(locks.acquire(key).doFirst(RetryLoopTest::computeForTwoMillis).retry()
+                .subscribeOn(Schedulers.fromExecutor(loop)).subscribe());
+
+        assertThat(loop.submit(() -> "ran")).succeedsWithin(PATIENCE).isEqualTo("ran");
+    }
+
+    @Test
+    void closeEndsBesideALoopThatKeepsAnOrdinaryThread() {
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client).closeTimeout(BRIEF));
+        Sinks.Empty<Void> lastStep = Sinks.empty();
+        CompletableFuture<Void> begun = new CompletableFuture<>();
+        locks.withLock(key, lock -> lastStep.asMono().doFirst(() -> begun.complete(null))).subscribe();
+        assertThat(begun).succeedsWithin(PATIENCE);
+        CompletableFuture<Void> closed = locks.close().toFuture();
+        Set<Thread> threads = ConcurrentHashMap.newKeySet();
+        AtomicInteger refusals = new AtomicInteger();
+
+        pipelines.add(locks.withLock(key, Mono::just).doOnError(refusal -> {
+            threads.add(Thread.currentThread());
+            refusals.incrementAndGet();
+        }).retry().subscribeOn(Schedulers.boundedElastic()).subscribe());
+        Await.until("the loop goes round", () -> refusals.get() > 1000);
+        lastStep.tryEmitEmpty();
+
+        assertThat(closed).succeedsWithin(PATIENCE);
+        assertThat(threads).hasSize(1);
+    }
+
+    /** Closing fails a pending call on its own thread, where that call's loop then begins. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void loopDoesNotKeepTheThreadThatCloses(boolean waitsForLock) {
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client).closeTimeout(BRIEF));
+        if (waitsForLock) {
+            locks.take(key, "theirs", PATIENCE).block(PATIENCE);
+        } else {
+            proxy.delayReplies(PATIENCE);
+        }
+        pipelines.add((waitsForLock ? locks.acquire(key) : locks.query(key)).retry().subscribe());
+
+        assertThat(locks.close().subscribeOn(Schedulers.boundedElastic()).toFuture()).succeedsWithin(PATIENCE);
     }
 
     @ParameterizedTest
@@ -122,33 +205,6 @@ class RetryLoopTest {
     }
 
     @Test
-    void cancelledCallHearsNoRefusalAfterwards() {
-        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
-        locks.close().block(PATIENCE);
-        AtomicInteger heard = new AtomicInteger();
-
-        for (int call = 0; call < 1000; call++) {
-            locks.acquire(key).doOnError(refusal -> heard.incrementAndGet()).onErrorComplete().subscribe().dispose();
-        }
-        locks.acquire(key).onErrorComplete().block(PATIENCE);
-
-        assertThat(heard).as("only a refusal that comes before its cancel").hasValueLessThan(1000);
-    }
-
-    /** A JDBC transaction belongs to its thread. */
-    @Test
-    void fallbackUnderBlockStaysOnItsThread() {
-        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
-        locks.close().block(PATIENCE);
-
-        for (int call = 0; call < 200; call++) {
-            assertThat(locks.withLock(key, lock -> Mono.<Thread>empty())
-                    .onErrorResume(refusal -> Mono.just(Thread.currentThread())).block(PATIENCE))
-                    .isSameAs(Thread.currentThread());
-        }
-    }
-
-    @Test
     void closingWaitsForTheFallbacksOfABatch() {
         ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client).closeTimeout(PATIENCE));
         Sinks.Empty<Void> firstItem = Sinks.empty();
@@ -182,25 +238,31 @@ class RetryLoopTest {
                 Map.entry("inspect", locks.inspect(key)));
     }
 
+    private static void computeForTwoMillis() {
+        long start = System.nanoTime();
+        while (System.nanoTime() - start < TimeUnit.MILLISECONDS.toNanos(2)) {
+            // BlockHound forbids both sleeping and onSpinWait() here.
+        }
+    }
+
     private static boolean isRefusedAsUnreachable(Mono<?> call) {
         return call.thenReturn(false).timeout(BRIEF, Mono.just(false))
                 .onErrorResume(failure -> Mono.just(failure.getMessage().contains("cannot be reached")))
                 .block(PATIENCE);
     }
 
-    private static void assertThreadIsGivenBack(Map<String, Mono<?>> calls) {
-        Thread caller = Thread.currentThread();
-        SoftAssertions.assertSoftly(softly -> calls.forEach((name, call) -> {
-            AtomicInteger onCaller = new AtomicInteger();
+    private void assertThreadIsGivenBack(Map<String, Mono<?>> calls) {
+        Scheduler shared = Schedulers.newSingle("shared");
+        pipelines.add(shared);
+        Mono<Thread> nextTask = Mono.fromSupplier(Thread::currentThread).subscribeOn(shared);
+        calls.forEach((name, call) -> {
             CompletableFuture<Throwable> refusal = new CompletableFuture<>();
-            Disposable loop = call.doOnError(failure -> {
-                onCaller.addAndGet(Thread.currentThread() == caller ? 1 : 0);
-                refusal.complete(failure);
-            }).retry(RETRIES).onErrorComplete().subscribe();
+            Disposable loop = call.doOnError(refusal::complete).retry().subscribeOn(shared).subscribe();
+            pipelines.add(loop);
 
-            softly.assertThat(onCaller).as(name).hasValueLessThan(RETRIES);
+            assertThat(nextTask.toFuture()).as(name).succeedsWithin(PATIENCE);
             assertThat(refusal).as(name).succeedsWithin(PATIENCE).isInstanceOf(LockUnavailableException.class);
             loop.dispose();
-        }));
+        });
     }
 }

@@ -24,9 +24,11 @@ import org.junit.jupiter.api.Test;
 import org.reactivestreams.Publisher;
 import org.springframework.boot.diagnostics.FailureAnalysis;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
+import reactor.core.scheduler.Schedulers;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -142,14 +144,14 @@ class RedisDownAtStartTest {
     @Test
     void callerThatRetriesAtOnceGetsItsThreadBack() {
         patient.run(context -> {
-            Thread caller = Thread.currentThread();
             for (Publisher<?> call : callsOf(context.getBean(ReactiveRedisLocks.class))) {
-                AtomicInteger onCaller = new AtomicInteger();
-
-                Flux.from(call).doOnError(refusal -> onCaller.addAndGet(Thread.currentThread() == caller ? 1 : 0))
-                        .retry(1000).onErrorComplete().subscribe().dispose();
-
-                assertThat(onCaller).hasValueLessThan(1000);
+                Disposable loop = Flux.from(call).retry().subscribeOn(Schedulers.single()).subscribe();
+                try {
+                    assertThat(Mono.just("ran").publishOn(Schedulers.single()).toFuture())
+                            .succeedsWithin(Await.PATIENCE).isEqualTo("ran");
+                } finally {
+                    loop.dispose();
+                }
             }
         });
     }

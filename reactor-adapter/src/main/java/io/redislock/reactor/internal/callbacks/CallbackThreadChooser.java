@@ -43,7 +43,7 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
             OutageReporter outages, ShutdownPhaseTracker shutdown, AdmissionControl admission) {
         this(time, scheduler, listener, outages, shutdown, admission, new Refusals(
                 signal -> time.applicationCodeExecutor().runAfterCallerHasReturned(delayClose(shutdown, signal)),
-                () -> admission.spareParallelCapacity() <= 0, time::nanoTime));
+                time::nanoTime));
     }
 
     /**

@@ -1,119 +1,167 @@
 package io.redislock.reactor.internal.thread;
 
+import static io.redislock.reactor.internal.thread.Refusals.INTERVAL;
+import static io.redislock.testsupport.Await.PATIENCE;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.redislock.LockUnavailableException;
+import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
 import java.util.ArrayList;
 import java.util.List;
-import org.junit.jupiter.api.BeforeEach;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import reactor.core.Disposable;
+import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Schedulers;
 
-/** The other thread runs nothing until a test lets it. */
+/** A postponed signal is delivered only when a test runs it. */
 class RefusalsTest {
 
     private final List<Runnable> postponed = new ArrayList<>();
-    private boolean overloaded;
     private long nanos;
     private int delivered;
-    private final Refusals refusals = new Refusals(postponed::add, () -> overloaded, () -> nanos);
+    private final Refusals refusals = new Refusals(postponed::add, () -> nanos);
 
-    @BeforeEach
-    void beginStreak() {
-        refuse(Refusals.STREAK);
-        assertThat(postponed).isEmpty();
-        delivered = 0;
+    @Test
+    void ordinaryThreadKeepsAllItsRefusals() {
+        refuse(10 * INTERVAL);
+
+        assertThat(delivered).isEqualTo(10 * INTERVAL);
     }
 
     @Test
-    void gapEndsTheStreak() {
-        nanos += Refusals.GAP_THAT_ENDS_STREAK_NANOS;
+    void sharedThreadPostponesOneInEachInterval() {
+        SharedThread.borrowFor(() -> refuse(10 * INTERVAL - 1));
 
-        refuse(Refusals.STREAK + 1);
+        assertThat(postponed).hasSize(9);
+        postponed.forEach(Runnable::run);
+        assertThat(delivered).isEqualTo(10 * INTERVAL - 1);
+    }
+
+    @Test
+    void eachThreadHasItsOwnRow() {
+        onNonBlockingThread(() -> refuse(INTERVAL - 1));
+        SharedThread.borrowFor(() -> refuse(INTERVAL - 1));
+
+        assertThat(postponed).isEmpty();
+    }
+
+    @Test
+    void rowOfANonBlockingThreadIsPostponedOnlyAfterItsSlice() {
+        onNonBlockingThread(() -> {
+            refuseEvery(Refusals.SCHEDULER_SLICE_NANOS / 1000, 1000);
+            assertThat(postponed).isEmpty();
+            refuseEvery(Refusals.SCHEDULER_SLICE_NANOS / 1000, INTERVAL);
+        });
 
         assertThat(postponed).hasSize(1);
     }
 
     @Test
-    void threadThatHasSatOutAPostponementBeginsANewStreak() {
-        refuse(1);
-        nanos += LibraryThreads.POSTPONEMENT.toNanos();
-        postponed.clear(); // Another thread delivers it.
+    void callsWithGapsFormNoRowEvenBesideALoop() {
+        SharedThread.borrowFor(() -> refuse(INTERVAL));
 
-        refuse(Refusals.STREAK + 1);
+        onNonBlockingThread(() -> refuseEvery(Refusals.GAP_NANOS, 10 * INTERVAL));
+
+        assertThat(postponed).as("that of the loop").hasSize(1);
+    }
+
+    @Test
+    void loopThatOftenWaitsForAProcessorUsesUpItsSlice() {
+        onNonBlockingThread(() -> IntStream.range(0, 30).forEach(turn -> {
+            refuseEvery(Refusals.GAP_NANOS / 100, 300);
+            nanos += 10 * Refusals.GAP_NANOS;
+        }));
+
+        assertThat(postponed).isNotEmpty();
+    }
+
+    @Test
+    void timeInsideASignalIsNoGap() {
+        onNonBlockingThread(() -> IntStream.range(0, INTERVAL)
+                .forEach(call -> refusals.deliver(() -> nanos += 10 * Refusals.GAP_NANOS)));
 
         assertThat(postponed).hasSize(1);
     }
 
     @Test
-    void eachBlockedCallerHasItsOwnStreak() {
-        Object caller = new Object();
+    void pendingCallEndsTheRowOfANonBlockingThread() {
+        onNonBlockingThread(() -> {
+            for (int round = 0; round < 10; round++) {
+                refuseEvery(Refusals.GAP_NANOS / 2, INTERVAL - 1);
+                refusals.onCallPending();
+            }
+        });
 
-        for (int call = 0; call <= Refusals.STREAK; call++) {
-            refusals.deliver(() -> delivered++, () -> caller);
-        }
-
-        assertThat(delivered).isEqualTo(Refusals.STREAK);
-    }
-
-    @Test
-    void mostOfASurgeGoesToItsCallersDirectly() {
-        refuse(Refusals.MAX_WAITING);
-        assertThat(delivered).isZero();
-
-        refuse(100 * Refusals.SAMPLE_INTERVAL);
-
-        assertThat(postponed).hasSize(Refusals.MAX_WAITING + 100);
-        postponed.forEach(Runnable::run);
-        assertThat(delivered).isEqualTo(Refusals.MAX_WAITING + 100 * Refusals.SAMPLE_INTERVAL);
-    }
-
-    @Test
-    void deliveredRefusalsMakeRoomForOthers() {
-        refuse(Refusals.MAX_WAITING);
-        postponed.forEach(Runnable::run);
-        postponed.clear();
-        nanos += Refusals.SLICE_NANOS;
-        refuse(Refusals.STREAK);
-
-        refuse(Refusals.MAX_WAITING);
-
-        assertThat(postponed).hasSize(Refusals.MAX_WAITING);
-    }
-
-    @Test
-    void soleBatchGoesOnForASliceAfterItsPostponement() {
-        refuse(1);
-        postponed.remove(0).run();
-
-        refuse(1000);
         assertThat(postponed).isEmpty();
+    }
 
-        nanos += Refusals.SLICE_NANOS;
-        refuse(1);
+    @Test
+    void rowOfABorrowedThreadEndsOnlyWhenItIsGivenBack() {
+        SharedThread.borrowFor(() -> refuse(INTERVAL - 1));
+        SharedThread.borrowFor(() -> {
+            refuse(INTERVAL - 1);
+            assertThat(postponed).isEmpty();
+            nanos += Refusals.GAP_NANOS;
+            refuse(1);
+        });
+        refuse(INTERVAL);
+
+        assertThat(postponed).hasSize(1);
+    }
+
+    @Test
+    void soleBatchGoesOnForASliceInThePool() {
+        new OffloadedTask(() -> {
+            refuse(10 * INTERVAL);
+            assertThat(postponed).isEmpty();
+            nanos += Refusals.POOL_SLICE_NANOS;
+            refuse(INTERVAL);
+        }).run();
+
         assertThat(postponed).hasSize(1);
     }
 
     @Test
     void batchGetsNoSliceWhileAnotherWaits() {
-        refuse(2);
-        postponed.remove(0).run();
+        SharedThread.borrowFor(() -> refuse(INTERVAL));
 
-        refuse(1);
+        new OffloadedTask(() -> refuse(INTERVAL)).run();
 
         assertThat(postponed).hasSize(2);
     }
 
     @Test
-    void overloadedProcessPostponesOnlyASample() {
-        overloaded = true;
+    void cancelledCallHearsNoRefusalAfterwards() {
+        Mono<Object> call = ThreadLocalRestoringSubscriber.publishInCallerContext(null, refusals,
+                caller -> Mono.error(new LockUnavailableException("key", "refused", null, false)));
+        List<Disposable> calls = new ArrayList<>();
+        SharedThread.borrowFor(() -> IntStream.range(0, 2 * INTERVAL).forEach(index ->
+                calls.add(call.doOnError(refusal -> delivered++).onErrorComplete().subscribe())));
+        assertThat(delivered).isEqualTo(2 * INTERVAL - 2);
 
-        refuse(3 * Refusals.SAMPLE_INTERVAL_IN_OVERLOAD);
+        calls.get(INTERVAL - 1).dispose();
 
-        assertThat(postponed).hasSize(3);
+        postponed.get(0).run();
+        assertThat(delivered).as("the cancelled call").isEqualTo(2 * INTERVAL - 2);
+        postponed.get(1).run();
+        assertThat(delivered).as("the other call").isEqualTo(2 * INTERVAL - 1);
     }
 
     private void refuse(int calls) {
         for (int call = 0; call < calls; call++) {
-            refusals.deliver(() -> delivered++, () -> null);
+            refusals.deliver(() -> delivered++);
         }
+    }
+
+    private void refuseEvery(long intervalNanos, int calls) {
+        for (int call = 0; call < calls; call++) {
+            nanos += intervalNanos;
+            refuse(1);
+        }
+    }
+
+    private static void onNonBlockingThread(Runnable steps) {
+        Mono.fromRunnable(steps).subscribeOn(Schedulers.single()).block(PATIENCE);
     }
 }

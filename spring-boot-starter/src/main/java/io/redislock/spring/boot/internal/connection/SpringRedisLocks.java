@@ -54,7 +54,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     private final List<LockListener> listeners;
     private final LockInsideTransactionWarnings transactions = new LockInsideTransactionWarnings();
     private final Refusals refusals = new Refusals(
-            TimeSource.SYSTEM.applicationCodeExecutor()::runAfterCallerHasReturned, () -> false, System::nanoTime);
+            TimeSource.SYSTEM.applicationCodeExecutor()::runAfterCallerHasReturned, System::nanoTime);
     private volatile @Nullable Long stoppingSinceNanos;
 
     /**

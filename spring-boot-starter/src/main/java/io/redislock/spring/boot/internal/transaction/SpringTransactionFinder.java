@@ -5,7 +5,6 @@ import io.redislock.reactor.internal.kept.AcquisitionInOwners;
 import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.kept.TransactionFinder;
 import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
-import io.redislock.reactor.internal.thread.Refusals;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.spring.boot.internal.transaction.context.FinishingWorkSynchronization;
 import io.redislock.spring.boot.internal.transaction.context.TransactionLoan;
@@ -28,7 +27,6 @@ public final class SpringTransactionFinder implements TransactionFinder {
 
     public static void install() {
         AcquisitionInOwners.setTransactionFinder(new SpringTransactionFinder());
-        Refusals.setTransactionCheck(() -> LockInsideTransactionWarnings.threadBoundTransactionName() != null);
     }
 
     /**
