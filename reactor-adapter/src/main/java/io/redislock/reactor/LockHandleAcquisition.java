@@ -79,20 +79,14 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         if (enclosing == null) {
             return acquireOrJoinOwner(ownLease, multiKeyPart, context, subscriber);
         }
-        RedisLock joined = joinEnclosingLease(enclosing, context, subscriber);
-        Mono<RedisLock> lock = joined == null ? acquireOrJoinOwner(ownLease, multiKeyPart, context, subscriber)
-                : onFreshStackIfDeep(emitUnlessClosing(joined, nested, context), enclosing, context);
-        return nested ? lock : coordinateLeaderJob(lock, enclosing, multiKeyPart, context);
-    }
-
-    private @Nullable RedisLock joinEnclosingLease(EnclosingLocks enclosing, ContextView context, Object subscriber) {
         var check = new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options);
         if (options.permits().isPresent()) {
             waiter.addWaitingCallback(() -> check.warnIfEnclosingWorkHoldsPermit(enclosing));
         }
-        RedisLock reader = options.isReentrant() ? null
-                : check.joinEnclosingReader(enclosing, context, () -> new Awaiter(context, subscriber).isJob());
-        return reader != null ? reader : check.joinEnclosingLease(enclosing, context);
+        RedisLock joined = check.joinEnclosingLease(enclosing, context);
+        Mono<RedisLock> lock = joined == null ? acquireOrJoinOwner(ownLease, multiKeyPart, context, subscriber)
+                : onFreshStackIfDeep(emitUnlessClosing(joined, nested, context), enclosing, context);
+        return nested ? lock : coordinateLeaderJob(lock, enclosing, multiKeyPart, context);
     }
 
     /** The drain admits a call that joins an owner's lease, because that owner is running work. */

@@ -18,6 +18,7 @@ import kotlinx.coroutines.CoroutineDispatcher
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.Job
 import kotlinx.coroutines.NonCancellable
+import kotlinx.coroutines.TimeoutCancellationException
 import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.ensureActive
@@ -157,7 +158,10 @@ private suspend fun <T> withReprieve(
     val outcome = runCatching { withReactorContext(context, detached) { block(stops.asMono().flatMapMany { it }) } }
     link.complete()
     if (steps.finishesOnCancel()) {
-        outcome.onFailure { GuardedWork.logUnawaited(lock, it) }
+        // An emit to the caller's flow throws the caller's cancellation.
+        outcome.onFailure {
+            if (it !is CancellationException || it is TimeoutCancellationException) GuardedWork.logUnawaited(lock, it)
+        }
         caller.ensureActive()
     }
     return outcome.getOrThrow()

@@ -33,7 +33,8 @@ class NestedSharedLocksTest {
     }
 
     static Stream<LockOptions> outerReads() {
-        return Stream.of(READ, READ.noRenewal(), READ.holdAtLeast(Duration.ofMillis(1)), READ.fenced());
+        return Stream.of(READ, READ.autoRenew(Duration.ofHours(2)), READ.expiry(Duration.ofSeconds(5)),
+                READ.holdAtLeast(Duration.ofMillis(1)), READ.fenced());
     }
 
     @ParameterizedTest
@@ -52,13 +53,23 @@ class NestedSharedLocksTest {
     }
 
     static Stream<LockOptions> readsThatNeedMore() {
-        return Stream.of(READ.fenced(), READ.holdAtLeast(Duration.ofSeconds(1)), READ.holdAfter(Duration.ofSeconds(1)));
+        return Stream.of(READ.fenced(), READ.holdAtLeast(Duration.ofSeconds(1)), READ.holdAfter(Duration.ofSeconds(1)),
+                READ.noRenewal(), READ.autoRenew(Duration.ofSeconds(1)), READ.autoRenew(Duration.ofHours(2)));
     }
 
     @ParameterizedTest
     @MethodSource("readsThatNeedMore")
     void readThatTheLeaseCannotServeGetsItsOwn(LockOptions inner) {
         assertThat(sharesLease(READ, inner)).isCompletedWithValue(false);
+    }
+
+    @Test
+    void bareHandleJoinsUnlessItIsAFixedLease() {
+        for (LockOptions inner : List.of(READ, READ.expiry(Duration.ofSeconds(1)))) {
+            assertThat(locks.withLock("k", READ, first -> locks.acquire("k", inner).delayUntil(RedisLock::release)
+                    .map(second -> second.value().equals(first.value()))).toFuture())
+                    .isCompletedWithValue(inner == READ);
+        }
     }
 
     @Test
@@ -79,7 +90,7 @@ class NestedSharedLocksTest {
         List<RedisLock> ofJob = new ArrayList<>();
         locks.withLock("k", READ.noRenewal(), outer -> Mono.deferContextual(context -> Mono.just(
                 locks.withLock("k", READ, inner -> Mono.never().doFirst(() -> ofJob.add(inner)))
-                        .onErrorComplete().contextWrite(context).subscribe()))).subscribe();
+                        .onErrorComplete().contextWrite(context).toFuture()))).subscribe();
 
         virtual.pass(Duration.ofMinutes(5));
 

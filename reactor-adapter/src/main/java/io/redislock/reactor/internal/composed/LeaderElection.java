@@ -134,7 +134,8 @@ public final class LeaderElection {
                     .onErrorComplete()
                     .subscribe(tick -> LOCK_LOG.error("The leader's work for {} still runs {} ms after the loss of its "
                             + "lock, so it can overlap with the next leader's. This instance does not compete until "
-                            + "that work ends. Let a loop check isAcquired(), and give blocking calls a timeout",
+                            + "that work ends. Let a loop end when its thread is interrupted or its coroutine is "
+                            + "cancelled, and give blocking calls a timeout",
                             WireText.shown(key), options.expiry().toMillis()));
         }
 

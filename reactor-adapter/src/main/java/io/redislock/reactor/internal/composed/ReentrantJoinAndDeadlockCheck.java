@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.composed;
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.LockState;
+import io.redislock.internal.lease.NamedExpiry;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.SharingMode;
@@ -12,7 +13,6 @@ import io.redislock.reactor.internal.work.EnclosingLocks;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import java.time.Duration;
 import java.util.List;
-import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import reactor.util.context.ContextView;
 
@@ -32,6 +32,7 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
 
     /** A cancel, a result and a blocking call pass through all levels on one stack. */
     private static final int MAX_DEPTH = 100;
+    private static final Duration USUAL_MAXIMUM_HOLD = LockOptions.defaults().aroundWork().maxHold().orElseThrow();
 
     private static final String NO_UPGRADE_REASON =
             "holds its read lock, which cannot be upgraded: the writer would wait for"
@@ -47,8 +48,11 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
     public @Nullable RedisLock joinEnclosingLease(EnclosingLocks enclosing, ContextView context) {
         List<UndecoratedGrantedLock> grants = enclosing.findGrantsForKey(key);
         if (!options.isReentrant()) {
-            warnOrFailOnSelfDeadlock(grants);
-            return null;
+            RedisLock reader = joinEnclosingReader(enclosing, context);
+            if (reader == null) {
+                warnOrFailOnSelfDeadlock(grants);
+            }
+            return reader;
         }
         String rejectionReason = null;
         for (UndecoratedGrantedLock grant : grants) {
@@ -80,21 +84,15 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
         return null;
     }
 
-    /**
-     * Returns a new handle for an enclosing read lock, or {@code null} if none can serve this call.
-     *
-     * @param isJob whether the call may outlast the enclosing work, and so needs a lease that lasts as long as its own
-     */
-    public @Nullable RedisLock joinEnclosingReader(EnclosingLocks enclosing, ContextView context,
-            BooleanSupplier isJob) {
+    /** Returns a new handle for an enclosing read lock, or {@code null} if none can serve this call. */
+    private @Nullable RedisLock joinEnclosingReader(EnclosingLocks enclosing, ContextView context) {
         if (!options.isReadLock() || !options.holdAtLeast().isZero() || !options.holdAfter().isZero()
                 || enclosing.countReentrantCalls() >= MAX_DEPTH) {
             return null;
         }
         for (UndecoratedGrantedLock grant : enclosing.findGrantsForKey(key)) {
             boolean serves = grant.options().isReadLock() && grant.isAcquired()
-                    && findReasonNotToJoin(grant, "outer") == null
-                    && (longestHold(grant.options()).compareTo(longestHold(options)) >= 0 || !isJob.getAsBoolean());
+                    && findReasonNotToJoin(grant, "outer") == null && isRenewedAsWanted(grant.options());
             UndecoratedGrantedLock joined = serves ? grant.join(context) : null;
             if (joined != null) {
                 return (RedisLock) joined.handle();
@@ -103,8 +101,12 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
         return null;
     }
 
-    private static Duration longestHold(LockOptions options) {
-        return options.maxHold().orElse(options.expiry());
+    /** The call may outlast the enclosing work, so the lease must neither end too early, nor ignore its limit. */
+    private boolean isRenewedAsWanted(LockOptions heldOptions) {
+        Duration held = heldOptions.maxHold().orElse(null);
+        Duration wanted = (NamedExpiry.isIn(options) ? options : options.aroundWork()).maxHold().orElse(null);
+        return held != null && wanted != null
+                && (wanted.equals(held) || wanted.equals(USUAL_MAXIMUM_HOLD) && held.compareTo(wanted) > 0);
     }
 
     /** Call this when the call has found its semaphore full. With one permit, it has been warned already. */

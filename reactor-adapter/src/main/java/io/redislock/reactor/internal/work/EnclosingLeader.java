@@ -11,9 +11,9 @@ public interface EnclosingLeader {
     Duration HOLD_AFTER_TERM = Duration.ofSeconds(2);
 
     /**
-     * Called when nested work with a single result begins. Returns {@code null} if any cancel must stop that work.
+     * Called when nested work begins. Returns {@code null} if any cancel must stop that work.
      *
      * @param drainTimeout that of the work's locks
      */
-    @Nullable Reprieve findReprieve(ContextView caller, EnclosingWork work, Duration drainTimeout);
+    @Nullable Reprieve findReprieve(ContextView caller, EnclosingRequest.Work work, Duration drainTimeout);
 }

@@ -24,6 +24,10 @@ public interface EnclosingRequest {
     /** @param scope {@code null} for a handle, also one of Reactor's {@code usingWhen} */
     record Work(WorkKind kind, String key, LockOptions options, boolean skipsIfBusy, Duration expiry, TimeSource time,
             @Nullable EnclosingWork scope) {
+
+        public boolean mayFinish() {
+            return kind == WorkKind.SINGLE_RESULT && !options.isStopOnCancel();
+        }
     }
 
     /** Precedes each acquisition, on its subscribing thread, and may delay it. */
@@ -32,7 +36,7 @@ public interface EnclosingRequest {
     /** Records work from its start until the result is disposed of. */
     Disposable track(Work work);
 
-    /** Called when work with a single result begins. Returns {@code null} if any cancel must stop that work. */
+    /** Called when work begins. Returns {@code null} if any cancel must stop that work. */
     @Nullable Reprieve findReprieve(ContextView caller, Work work);
 
     /** Returns {@code null} if tracked work may start now, and otherwise emits when a cancel has had time to arrive. */

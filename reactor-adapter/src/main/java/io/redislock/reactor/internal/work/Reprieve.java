@@ -17,8 +17,20 @@ import reactor.core.publisher.Mono;
  *
  * @param timeLeft how much longer the work may run, which is positive only after the stop or the disconnect
  * @param overdue the message for work that has used that time up
+ * @param cancelInTransit present if the work comes too late for the reprieve. It must not begin before this emits.
  */
-public record Reprieve(TimeSource time, Supplier<Duration> timeLeft, String overdue) {
+public record Reprieve(TimeSource time, Supplier<Duration> timeLeft, String overdue,
+        @Nullable Mono<Boolean> cancelInTransit) {
+
+    public Reprieve(TimeSource time, Supplier<Duration> timeLeft, String overdue) {
+        this(time, timeLeft, overdue, null);
+    }
+
+    /** The wait has a limit, because the work may be a clean-up on which the cancel blocks. */
+    public Reprieve missed(Mono<Void> cancelReturned, Duration limit) {
+        return new Reprieve(time, () -> Duration.ZERO, overdue,
+                cancelReturned.or(time.delayThenLeaveTimerThread(limit).then()).thenReturn(true));
+    }
 
     /**
      * Returns {@code null} if the cancel must stop the work. Otherwise the result emits if the work must stop after

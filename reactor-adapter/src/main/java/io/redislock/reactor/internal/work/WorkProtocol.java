@@ -4,6 +4,7 @@ import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.WorkErrorMarker;
 import io.redislock.internal.protocol.WireText;
+import java.util.Objects;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -103,28 +104,23 @@ public final class WorkProtocol {
         if (kind.mayBeEndless(options)) {
             scope.markAsPossiblyEndless();
         }
-        boolean mayFinish = singleResult && !options.isStopOnCancel();
         EnclosingRequest request = EnclosingRequest.of(caller);
-        if (request == null) {
-            EnclosingLeader leader = mayFinish && scope.isNested() ? caller.getOrDefault(EnclosingLeader.class, null)
-                    : null;
-            if (leader != null) {
-                setReprieve(leader.findReprieve(caller, scope, scope.drainTimeout()));
-            }
+        EnclosingLeader leader = scope.isNested() ? caller.getOrDefault(EnclosingLeader.class, null) : null;
+        if (request == null && leader == null) {
             return null;
         }
         EnclosingRequest.Work work = new EnclosingRequest.Work(kind, lock.key(), options,
                 CallContext.skipsIfBusy(caller), scope.expiryOptionOfLastLock(), scope.time(), scope);
-        if (mayFinish) {
-            setReprieve(request.findReprieve(caller, work));
+        Reprieve found = leader != null ? leader.findReprieve(caller, work, scope.drainTimeout())
+                : Objects.requireNonNull(request).findReprieve(caller, work);
+        // Work with finishOnCancel has asked only for its transaction. A clean-up meets no cancel but its own.
+        reprieve = options.isFinishOnCancel() || scope.wasStartedByCleanUp() ? null : found;
+        Mono<Boolean> cancelInTransit = found == null ? null : found.cancelInTransit();
+        if (request == null) {
+            return cancelInTransit;
         }
         inRequest = request.track(work);
-        return request.cancelInTransit();
-    }
-
-    /** Work with {@code finishOnCancel} needs none, and has asked only for the sake of its transaction. */
-    private void setReprieve(@Nullable Reprieve found) {
-        reprieve = options.isFinishOnCancel() ? null : found;
+        return cancelInTransit == null ? request.cancelInTransit() : cancelInTransit;
     }
 
     /**

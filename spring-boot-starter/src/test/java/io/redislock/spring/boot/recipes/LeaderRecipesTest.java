@@ -46,7 +46,7 @@ class LeaderRecipesTest {
     @Test
     void sessionRunsOnlyDuringATerm() {
         List<String> events = new CopyOnWriteArrayList<>();
-        SessionKeeper keeper = new SessionKeeper(new SessionKeeper.Session() {
+        SessionKeeper keeper = new SessionKeeper(locks, new SessionKeeper.Session() {
             @Override
             public void start() {
                 events.add("start");

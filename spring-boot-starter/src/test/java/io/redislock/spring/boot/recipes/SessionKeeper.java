@@ -1,8 +1,8 @@
 package io.redislock.spring.boot.recipes;
 
+import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Leader;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 
 class SessionKeeper {
 
@@ -12,22 +12,26 @@ class SessionKeeper {
         void stop();
     }
 
+    private final ReactiveRedisLocks locks;
     private final Session session;
 
-    SessionKeeper(Session session) {
+    SessionKeeper(ReactiveRedisLocks locks, Session session) {
+        this.locks = locks;
         this.session = session;
     }
 
     // snippet: leader-service
     @Leader("session")
-    Mono<Void> session() {
-        return Mono.using(this::start, started -> Mono.<Void>never(), Session::stop)
-                .subscribeOn(Schedulers.boundedElastic());
-    }
-
-    private Session start() {
-        session.start();
-        return session;
+    Mono<Boolean> session() {
+        return locks.withLockCallable("session", locks.defaults().reentrant().stopOnCancel(), lock -> {
+            try {
+                session.start();
+                Thread.sleep(Long.MAX_VALUE); // until the end of the term interrupts it
+                return true;
+            } finally {
+                session.stop();
+            }
+        });
     }
     // end
 }

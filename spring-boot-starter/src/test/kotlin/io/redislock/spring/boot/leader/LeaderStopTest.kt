@@ -17,6 +17,7 @@ import java.util.UUID
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.CopyOnWriteArrayList
 import java.util.function.Supplier
+import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.flow.flow
@@ -24,6 +25,7 @@ import kotlinx.coroutines.flow.flowOf
 import kotlinx.coroutines.flow.toList
 import kotlinx.coroutines.reactor.awaitSingleOrNull
 import kotlinx.coroutines.reactor.mono
+import kotlinx.coroutines.withContext
 import kotlinx.coroutines.withTimeoutOrNull
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterEach
@@ -106,7 +108,7 @@ internal class LeaderStopTest {
         val leader = SuspendingLeader {
             repeat(9) { locks.withLockAndAwait("$it") { payment().awaitSingleOrNull() } }
         }
-        run(onRedis.withBean(SuspendingLeader::class.java, Supplier { leader })) {
+        run(onRedis.withBean(leader)) {
             val closed = beginClosing()
             charged.complete(Unit)
             assertThat(closed).succeedsWithin(Await.PATIENCE)
@@ -115,7 +117,7 @@ internal class LeaderStopTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = ["stop", "stopAndAwait", "stream", "streamTransaction"])
+    @ValueSource(strings = ["stop", "stopAndAwait", "stream", "streamTransaction", "stopInTransaction"])
     fun otherWorkIsCancelledAtOnce(form: String) = lead(orders(form)) {
         assertThat(beginClosing()).succeedsWithin(Duration.ofSeconds(4))
         assertThat(steps).containsExactly("charge", "cancel")
@@ -153,18 +155,39 @@ internal class LeaderStopTest {
     }
 
     @Test
+    fun ownTimeoutOfACleanUpCancelsAtOnce() {
+        val leader = SuspendingLeader {
+            try {
+                charge().awaitSingleOrNull()
+            } finally {
+                withContext(NonCancellable) {
+                    withTimeoutOrNull(100) {
+                        locks.withLockAndAwait("relay", locks.defaults().reentrant()) { awaitCancellation() }
+                    }
+                    steps += "cleaned up"
+                }
+            }
+        }
+        val own = ReactiveRedisLocks.builder(client).keyPrefix(prefix).drainTimeout(Duration.ofHours(1)).build()
+        run(onRedis.withBean(ReactiveRedisLocks::class.java, Supplier { own }).withBean(leader)) {
+            context.stop()
+            Await.until("the clean-up has ended") { "cleaned up" in steps }
+        }
+    }
+
+    @Test
     fun blockStillTimesOutAndEmitsToItsFlow() {
         val leader = SuspendingLeader {
             assertThat(withTimeoutOrNull(50) { locks.withLockAndAwait("1") { awaitCancellation() } } as Any?).isNull()
             flow {
                 locks.withLockAndAwait("1") {
-                    emit(flow { emit("charge") }.toList().single())
+                    emit(flow { locks.withLockAndAwait("3") { emit("charge") } }.toList().single())
                     locks.withLockAndAwait("2") { coroutineScope { flowOf("receipt").collect { emit(it) } } }
                 }
             }.collect { steps += it }
             awaitCancellation()
         }
-        run(onRedis.withBean(SuspendingLeader::class.java, Supplier { leader })) {
+        run(onRedis.withBean(leader)) {
             Await.until("both are emitted") { steps == listOf("charge", "receipt") }
         }
     }
@@ -251,6 +274,8 @@ internal class LeaderStopTest {
             }
             "stop" -> locks.withLock(id, stopping) { work }
             "stopAndAwait" -> mono { locks.withLockAndAwait(id, stopping) { work.awaitSingleOrNull() } }
+            "stopInTransaction" ->
+                methods.transactional(methods.single("first", Mono.empty()).then(locks.withLock(id, stopping) { work }))
             "stream" -> locks.withLockMany(id) { work }.then()
             "streamTransaction" -> operator.transactional(methods.single(id, work).flux().hide()).then()
             else -> error(form)
@@ -264,6 +289,9 @@ internal class LeaderStopTest {
             },
         )
     }.then()
+
+    private fun ApplicationContextRunner.withBean(leader: SuspendingLeader) =
+        withBean(SuspendingLeader::class.java, Supplier { leader })
 
     private fun lead(work: () -> Flux<*>, runner: ApplicationContextRunner = onRedis, test: () -> Unit) =
         run(runner.withBean(ReactiveLeader::class.java, Supplier { ReactiveLeader(work) }), test)

@@ -181,6 +181,13 @@ internal open class DisconnectTest {
         }
     }
 
+    @RepeatedTest(50)
+    fun itemFinishesIfItsCancelArrivesAfterTheEndOfTheWrite() {
+        leave("POST /chatter/withLock")
+        finish()
+        assertThat(order.steps).startsWith("charge").contains("receipt")
+    }
+
     @Test
     fun transactionAroundTheRunningItemFinishes() {
         leave("POST /items/inTransaction")
@@ -401,7 +408,7 @@ internal open class DisconnectTest {
         open(request, header, body).use { socket ->
             await(order.begun)
             // Leaving while an item is being written would fail that write.
-            if ("/events/" in request || "/items/" in request) {
+            if (listOf("/events/", "/items/", "/chatter/").any { it in request }) {
                 check(Scanner(socket.getInputStream()).findWithinHorizon("hello", 0) != null)
             }
         }

@@ -186,6 +186,11 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
     fun parallel(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<String> =
         Flux.merge(locked(form, "$id:first", Mono.fromFuture(Order.of(id).disconnected).thenReturn("")), pay(form, id))
 
+    /** Keeps writing, so that the disconnect can meet a write inside the operator's loop. */
+    @RequestMapping("/chatter/{form}/{id}")
+    fun chatter(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<String> =
+        Flux.merge(pay(form, id), Flux.interval(Duration.ofNanos(100_000)).onBackpressureDrop().map { "hello\n" })
+
     @RequestMapping("/quiet/{form}/{id}", produces = ["text/event-stream"])
     fun quietEvents(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<String> =
         pay(form, id).thenMany(Flux.never())

@@ -75,10 +75,7 @@ final class Candidacy {
         // Without a round trip to Redis, the first term would run on the thread that starts the context.
         Disposable rounds = Mono.delay(Duration.ZERO).thenMany(round.repeat())
                 .subscribe(null, null, null, Context.of(EnclosingLeader.class, stop));
-        return () -> {
-            stop.begin();
-            rounds.dispose();
-        };
+        return () -> stop.run(rounds::dispose);
     }
 
     /** A failure of the work arrives here twice, unless it is fatal and was thrown. */

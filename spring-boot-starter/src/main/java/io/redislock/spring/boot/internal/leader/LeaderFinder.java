@@ -79,7 +79,7 @@ public final class LeaderFinder implements BeanPostProcessor {
                 && MockDetector.mayBeTestBeanOverride(beans, name)) {
             return;
         }
-        method.checkDeclaration(beans.getBeanClassLoader());
+        method.checkDeclaration();
         method.require(beans.isSingleton(name), "the bean is not a singleton", "Move the method to a singleton bean.");
         String key = method.resolveKey(this::resolve);
         if (key.equals(LeaderMethod.DISABLED)) {
@@ -89,7 +89,8 @@ public final class LeaderFinder implements BeanPostProcessor {
         if (ProxyIntrospection.unwrapLayers(bean).stream().anyMatch(MockDetector::isMockButNoSpy)) {
             return;
         }
-        Candidacy other = byKey.putIfAbsent(key, new Candidacy(method, key, method.workOn(bean)));
+        Candidacy other =
+                byKey.putIfAbsent(key, new Candidacy(method, key, method.workOn(bean, beans.getBeanClassLoader())));
         // One object may be a bean under several names.
         if (other != null && (beans.getBean(other.method().beanName()) != bean
                 || !other.method().method().equals(method.method()))) {

@@ -52,7 +52,7 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
         }
     }
 
-    void checkDeclaration(@Nullable ClassLoader loader) {
+    void checkDeclaration() {
         boolean suspends = KotlinDetector.isSuspendingFunction(method);
         require(!Modifier.isStatic(method.getModifiers()), "it is static", "Make it an instance method.");
         require(method.getParameterCount() == (suspends ? 1 : 0), "it has parameters",
@@ -61,9 +61,6 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
                 || Flux.class.isAssignableFrom(method.getReturnType()),
                 "it returns " + method.getReturnType().getSimpleName(),
                 "Return a Mono, a Flux or a Flow, or make it a suspending function.");
-        require(!isCoroutine() || ClassUtils.isPresent(COROUTINES_BRIDGE, loader),
-                "it is a coroutine, and Kotlin's bridge to Reactor is missing",
-                "Add the dependency org.jetbrains.kotlinx:kotlinx-coroutines-reactor.");
         MergedAnnotations own = annotations();
         MergedAnnotations ofClass = MergedAnnotations.from(type, SearchStrategy.TYPE_HIERARCHY);
         require(!own.isPresent(Scheduled.class), "it also has @Scheduled, which would run it on every instance",
@@ -78,7 +75,10 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
     }
 
     /** Returns the work of a term. Each subscription calls the method on {@code bean}, which may be a proxy. */
-    Flux<?> workOn(Object bean) {
+    Flux<?> workOn(Object bean, @Nullable ClassLoader loader) {
+        require(!isCoroutine() || ClassUtils.isPresent(COROUTINES_BRIDGE, loader),
+                "it is a coroutine, and Kotlin's bridge to Reactor is missing",
+                "Add the dependency org.jetbrains.kotlinx:kotlinx-coroutines-reactor.");
         require(!AopUtils.isCglibProxy(bean) || (method.getModifiers() & (Modifier.PRIVATE | Modifier.FINAL)) == 0,
                 "it is private or final, so the bean's proxy cannot pass the call on",
                 "Make it overridable: in Kotlin, open.");

@@ -1,59 +1,80 @@
 package io.redislock.spring.boot.internal.leader;
 
 import io.redislock.reactor.internal.work.EnclosingLeader;
+import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.EnclosingWork;
 import io.redislock.reactor.internal.work.FinishingWork;
 import io.redislock.reactor.internal.work.Reprieve;
 import io.redislock.spring.boot.internal.transaction.ReprievedTransaction;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
+import reactor.core.publisher.Sinks;
 import reactor.util.context.ContextView;
 
-/** The stop of one candidacy, from which its locked work has the drain timeout to finish. */
+/**
+ * The stop of one candidacy, from which its locked work has the drain timeout to finish.
+ *
+ * <p>An operator that is busy, such as {@code flatMap}, passes the cancel on after the term has seen it return. So for
+ * a moment longer, a cancel is still taken for the stop's, and running work keeps the locks around it.
+ */
 final class LeaderStop implements EnclosingLeader {
 
     private static final String OVERDUE = "It has not finished within the drain timeout after its leader stopped. "
             + "Raise redislock.drain-timeout, or set stopOnCancel if it is safe to stop halfway";
 
     private final Set<EnclosingWork> running = ConcurrentHashMap.newKeySet();
-    private volatile @Nullable Long stoppedAtNanos;
+    private final Sinks.Empty<Void> cancelReturned = Sinks.empty();
+    private volatile @Nullable Long begunAtNanos;
+    private volatile @Nullable Long returnedAtNanos;
 
-    /** Call this just before the cancel. */
-    void begin() {
-        stoppedAtNanos = System.nanoTime();
-        running.forEach(LeaderStop::keepTermUntilCancelArrives);
+    void run(Runnable cancel) {
+        begunAtNanos = System.nanoTime();
+        running.forEach(this::keepEnclosingLocksUntilCancelArrives);
+        try {
+            cancel.run();
+        } finally {
+            returnedAtNanos = System.nanoTime();
+            cancelReturned.tryEmitEmpty();
+        }
     }
 
     boolean hasBegun() {
-        return stoppedAtNanos != null;
+        return begunAtNanos != null;
     }
 
     @Override
-    public @Nullable Reprieve findReprieve(ContextView caller, EnclosingWork work, Duration drainTimeout) {
-        if (drainTimeout.isZero()) {
-            return null;
+    public @Nullable Reprieve findReprieve(ContextView caller, EnclosingRequest.Work work, Duration drainTimeout) {
+        EnclosingWork scope = Objects.requireNonNull(work.scope());
+        if (drainTimeout.isZero() || !work.mayFinish()) {
+            return ReprievedTransaction.passToTransaction(null, work, caller);
         }
-        running.add(work);
-        work.whenEnded().subscribe(null, null, () -> running.remove(work));
+        running.add(scope);
+        scope.whenEnded().subscribe(null, null, () -> running.remove(scope));
         if (hasBegun()) {
-            keepTermUntilCancelArrives(work);
+            keepEnclosingLocksUntilCancelArrives(scope);
         }
-        return ReprievedTransaction.passToTransaction(new Reprieve(work.time(), () -> {
-            Long since = stoppedAtNanos;
-            return since == null ? Duration.ZERO : drainTimeout.minusNanos(System.nanoTime() - since);
-        }, OVERDUE), caller);
+        return ReprievedTransaction.passToTransaction(
+                new Reprieve(work.time(), () -> timeLeft(drainTimeout), OVERDUE), work, caller);
     }
 
-    /** An operator that is busy, such as {@code flatMap}, passes the cancel on after the term has seen it return. */
-    private static void keepTermUntilCancelArrives(EnclosingWork work) {
+    private Duration timeLeft(Duration drainTimeout) {
+        Long begun = begunAtNanos;
+        Long returned = returnedAtNanos;
+        long now = System.nanoTime();
+        return begun == null || returned != null && now - returned > FinishingWork.CANCEL_IN_TRANSIT.toNanos()
+                ? Duration.ZERO : drainTimeout.minusNanos(now - begun);
+    }
+
+    private void keepEnclosingLocksUntilCancelArrives(EnclosingWork work) {
         EnclosingWork enclosing = work.outer();
         if (enclosing != null) {
             Disposable hold = enclosing.deferRelease();
-            work.whenEnded().or(work.time().delayThenLeaveTimerThread(FinishingWork.CANCEL_IN_TRANSIT).then())
-                    .subscribe(null, timerShutDown -> hold.dispose(), hold::dispose);
+            cancelReturned.asMono().then(work.time().delayThenLeaveTimerThread(FinishingWork.CANCEL_IN_TRANSIT)).then()
+                    .or(work.whenEnded()).subscribe(null, timerShutDown -> hold.dispose(), hold::dispose);
         }
     }
 }

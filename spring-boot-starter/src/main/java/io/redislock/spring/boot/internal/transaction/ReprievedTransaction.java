@@ -1,11 +1,15 @@
 package io.redislock.spring.boot.internal.transaction;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.thread.ChainedSubscriber;
 import io.redislock.reactor.internal.work.EnclosingLeader;
 import io.redislock.reactor.internal.work.EnclosingRequest;
+import io.redislock.reactor.internal.work.EnclosingWork;
+import io.redislock.reactor.internal.work.FinishingWork;
 import io.redislock.reactor.internal.work.Reprieve;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.transaction.kept.CommitCheck;
+import java.util.Objects;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
@@ -17,6 +21,7 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.FluxOperator;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
+import reactor.core.publisher.Sinks;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -32,8 +37,16 @@ public final class ReprievedTransaction<T> extends ChainedSubscriber<T> implemen
     private final BooleanSupplier singleResult;
     private final Disposable.Swap stop = Disposables.swap();
     private Subscription upstream = Operators.emptySubscription();
-    private volatile @Nullable Reprieve reprieve;
     private volatile boolean granted;
+    @GuardedBy("this")
+    private @Nullable Reprieve reprieve;
+    @GuardedBy("this")
+    private @Nullable EnclosingWork lastFinishing;
+    @GuardedBy("this")
+    private @Nullable EnclosingWork lastStoppable;
+    /** Is present once a cancel has found no reprieve. Work that began then would be cut off a moment later. */
+    @GuardedBy("this")
+    private Sinks.@Nullable Empty<Void> cancelReturned;
 
     private ReprievedTransaction(CoreSubscriber<? super T> actual, BooleanSupplier singleResult) {
         super(actual);
@@ -55,14 +68,29 @@ public final class ReprievedTransaction<T> extends ChainedSubscriber<T> implemen
         };
     }
 
-    /** Returns {@code null} if the call is in a reactive transaction, and otherwise the reprieve. */
-    public static @Nullable Reprieve passToTransaction(Reprieve reprieve, ContextView call) {
+    /**
+     * Returns the reprieve that the call's work must use itself, which is none in a reactive transaction.
+     *
+     * @param reprieve {@code null} for work that any cancel must stop
+     */
+    public static @Nullable Reprieve passToTransaction(@Nullable Reprieve reprieve, EnclosingRequest.Work work,
+            ContextView call) {
         if (!TransactionAdvisors.SPRING_TX_PRESENT || CommitCheck.isOutsideTransactions(call)) {
             return reprieve;
         }
-        call.<ReprievedTransaction<?>>getOrEmpty(ReprievedTransaction.class)
-                .ifPresent(outermost -> outermost.reprieve = reprieve);
-        return null;
+        ReprievedTransaction<?> outermost = call.getOrDefault(ReprievedTransaction.class, null);
+        return outermost == null ? null : outermost.onWorkBeginning(reprieve, Objects.requireNonNull(work.scope()));
+    }
+
+    private synchronized @Nullable Reprieve onWorkBeginning(@Nullable Reprieve ofWork, EnclosingWork work) {
+        if (ofWork == null) {
+            lastStoppable = work;
+            return null;
+        }
+        reprieve = ofWork;
+        lastFinishing = work;
+        return cancelReturned == null || ofWork.timeLeft().get().isZero() ? null
+                : ofWork.missed(cancelReturned.asMono(), FinishingWork.CANCEL_IN_TRANSIT);
     }
 
     @Override
@@ -86,11 +114,12 @@ public final class ReprievedTransaction<T> extends ChainedSubscriber<T> implemen
         if (granted) {
             return;
         }
-        Reprieve possible = reprieve;
-        Mono<Throwable> mustStop = possible == null || stop.isDisposed() || !singleResult.getAsBoolean() ? null
-                : possible.tryGrant(WorkScope.current(context));
+        Sinks.Empty<Void> returned = Sinks.empty();
+        Reprieve possible = findReprieveOrRecord(returned);
+        Mono<Throwable> mustStop = possible == null ? null : possible.tryGrant(WorkScope.current(context));
         if (mustStop == null) {
             upstream.cancel();
+            returned.tryEmitEmpty();
             return;
         }
         granted = true;
@@ -99,6 +128,20 @@ public final class ReprievedTransaction<T> extends ChainedSubscriber<T> implemen
             onError(reason);
         }));
         upstream.request(Long.MAX_VALUE);
+    }
+
+    /** A transaction that is only waiting in a long poll or an endless stream has nothing to finish. */
+    private synchronized @Nullable Reprieve findReprieveOrRecord(Sinks.Empty<Void> returned) {
+        if (reprieve == null || stop.isDisposed() || !singleResult.getAsBoolean()
+                || isRunning(lastStoppable) && !isRunning(lastFinishing)) {
+            cancelReturned = returned;
+            return null;
+        }
+        return reprieve;
+    }
+
+    private static boolean isRunning(@Nullable EnclosingWork work) {
+        return work != null && work.protectingLock() != null;
     }
 
     @Override

@@ -1,7 +1,6 @@
 package io.redislock.spring.boot.internal.web;
 
 import io.redislock.reactor.internal.work.EnclosingRequest;
-import io.redislock.reactor.internal.work.WorkKind;
 import java.util.Collection;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -49,7 +48,7 @@ record DisconnectRule(ServerHttpRequest request, ServerHttpResponse response,
 
     /** Ask when the work begins. */
     boolean awaits(EnclosingRequest.Work work) {
-        return work.kind() == WorkKind.SINGLE_RESULT && !work.options().isStopOnCancel()
+        return work.mayFinish()
                 && (!isReading() || !work.options().isReadLock() && !work.skipsIfBusy() && isInPlainHandler());
     }
 

@@ -46,7 +46,8 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
     private volatile boolean writingFile;
     private volatile boolean written;
     private volatile boolean delivered;
-    private volatile @Nullable Long overAtNanos;
+    private volatile boolean over;
+    private volatile @Nullable Long bodyEndedAtNanos;
     private volatile ContextView futileWrite = Context.empty();
 
     /** @param loop {@code null} if the server does not run on Netty */
@@ -103,7 +104,8 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
      * cancel the filters that wait for the release.
      */
     Mono<Void> afterWrite() {
-        written = true;
+        written = outlastsClient && !rule.hasClientLeft(); // A write to a closed connection can complete too.
+        bodyEndedAtNanos = System.nanoTime();
         delivered = outlastsClient && locks.keepsLease();
         return locks.release();
     }
@@ -118,7 +120,10 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
     }
 
     private Mono<Void> cleanUp() {
-        overAtNanos = System.nanoTime();
+        over = true;
+        if (bodyEndedAtNanos == null) {
+            bodyEndedAtNanos = System.nanoTime();
+        }
         if (calledLock.get()) {
             streamedBody.cancelIfUnread(response);
         }
@@ -153,7 +158,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
             if (DisconnectRule.isOnNetty(response)) {
                 CutOffBody.protect(rule.request());
             }
-            if (overAtNanos != null) {
+            if (over) {
                 streamedBody.cancelIfUnread(response);
             }
         }
@@ -172,22 +177,20 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
 
     @Override
     public @Nullable Reprieve findReprieve(ContextView caller, Work started) {
-        if (!outlastsClient || !rule.awaits(started) || !rule.mayWait()) {
-            return null;
-        }
-        return ReprievedTransaction.passToTransaction(new Reprieve(started.time(), () ->
-                isBodyCutOff() && !enclosesFutileWrite(started)
-                        ? started.expiry().minus(work.timeSinceDisconnect()) : Duration.ZERO, OVERDUE), caller);
+        Reprieve reprieve = !outlastsClient || !rule.awaits(started) || !rule.mayWait() ? null
+                : new Reprieve(started.time(), () -> isBodyCutOff() && !enclosesFutileWrite(started)
+                        ? started.expiry().minus(work.timeSinceDisconnect()) : Duration.ZERO, OVERDUE);
+        return ReprievedTransaction.passToTransaction(reprieve, started, caller);
     }
 
     /**
      * Whether a cancel comes from a streamed body whose client has left. The body cancels its source by itself, often
-     * before the server cancels the request. A much later cancel is that of a job with the request's context.
+     * before the server cancels the request. A much later cancel is that of a filter or a job.
      */
     private boolean isBodyCutOff() {
-        Long over = overAtNanos;
+        Long ended = bodyEndedAtNanos;
         return response.isCommitted() && !written && rule.mayWait() && rule.hasClientLeft()
-                && (over == null || System.nanoTime() - over < FinishingWork.CANCEL_IN_TRANSIT.toNanos());
+                && (ended == null || System.nanoTime() - ended < FinishingWork.CANCEL_IN_TRANSIT.toNanos());
     }
 
     /** The lock or transaction of a filter has nothing left to finish but that write. */
