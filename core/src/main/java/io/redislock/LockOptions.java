@@ -283,10 +283,10 @@ public final class LockOptions {
     }
 
     /**
-     * Lets every cancel stop the work, even that of a client's disconnect, which the Spring Boot starter otherwise
-     * makes wait for the work. Use it for a long poll. It undoes an earlier {@link #finishOnCancel()}. A cancel that
-     * waits for other work, such as the enclosing work, still does not reach this call, and the computation of
-     * {@code singleFlight} still finishes.
+     * Lets every cancel stop the work, even a client's disconnect or the stop of a {@code @Leader}, which the Spring
+     * Boot starter otherwise makes wait for the work. Use it for a long poll or an endless loop. It undoes an earlier
+     * {@link #finishOnCancel()}. A cancel that waits for other work, such as the enclosing work, still does not reach
+     * this call, and the computation of {@code singleFlight} still finishes.
      *
      * @return a changed copy
      */
@@ -316,6 +316,9 @@ public final class LockOptions {
     /**
      * Acquires the key for reading: up to 1,000 readers hold it at a time, or one writer. The write lock is the
      * ordinary lock on the same key. New readers wait behind a waiting writer.
+     *
+     * <p>Inside work that holds a read lock on the key, the call joins that lease, as with {@link #reentrant()}. It
+     * acquires its own if it needs a stronger lease, has a minimum hold, or either call has its own limit on renewal.
      *
      * <p>A read lock cannot be upgraded: a call for the write lock from work that holds the read lock fails at once
      * with an {@link IllegalStateException}.
@@ -347,7 +350,7 @@ public final class LockOptions {
      *
      * <p>The lease must be at least as strong as this call asks for (kind, fencing, replicas), or the call fails at
      * once with an {@link IllegalStateException}. So does a call that is nested in 100 calls that have joined a lease.
-     * Without this option a nested call waits like any other.
+     * Without this option a nested call waits like any other, unless both are {@linkplain #readLock() readers}.
      *
      * @return a changed copy
      */

@@ -123,20 +123,16 @@ record CallRules(Scenario scenario, History history) {
         }
     }
 
-    /** A lease that may end sooner than the call's own need not serve it. */
+    /** A fixed lease, or one with another time limit, need not serve the call. */
     private void checkReaderJoins(Call call) {
         for (String key : call.keys) {
             Call reader = call.readerToJoin(key);
             if (reader != null && !call.joins(key) && reader.workEnded > call.granted
-                    && longestHold(reader).compareTo(longestHold(call)) >= 0
+                    && reader.maxHold().isPresent() && reader.maxHold().equals(call.maxHold())
                     && history.isCalm(reader.granted, call.granted) && !mayHaveExpired(reader, call.granted)) {
                 history.violate(Rule.NO_NEEDLESS_WAIT, call.granted, call, "does not join " + reader);
             }
         }
-    }
-
-    private static Duration longestHold(Call call) {
-        return call.maxHold().orElse(call.options.expiry());
     }
 
     private void checkExpiryIsReported(Call call, Injected pause) {

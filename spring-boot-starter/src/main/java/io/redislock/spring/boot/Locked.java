@@ -133,7 +133,7 @@ public @interface Locked {
     boolean finishOnCancel() default false;
 
     /**
-     * {@return whether every cancel stops the method at once, even that of a client's disconnect} It overrides both
+     * {@return whether every cancel stops the method at once, even a disconnect or a leader's stop} It overrides both
      * {@code redislock.finish-on-cancel} and {@code redislock.finish-methods-on-cancel}. Set it on a method that ends
      * only when it is cancelled, such as a long poll. Cannot be combined with {@link #finishOnCancel()}. See
      * {@link LockOptions#stopOnCancel()}.
