@@ -22,6 +22,10 @@ import reactor.core.scheduler.Schedulers;
 public final class Refusals {
 
     static final int INTERVAL = 64;
+    /** Beyond this length, refusals are postponed until {@link #MAX_WAITING} of them wait. */
+    static final int LONG_ROW = 256 * INTERVAL;
+    /** This is the default concurrency of {@code flatMap}, which pauses only when all its calls are waiting. */
+    static final int MAX_WAITING = 256;
     /** It counts from the end of a signal, because a loop may log each refusal. */
     static final long GAP_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
     static final long POOL_SLICE_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
@@ -50,7 +54,8 @@ public final class Refusals {
             return;
         }
         long[] row = currentRow();
-        if (++row[LENGTH] % INTERVAL != 0 || isInSlice(row)) {
+        row[LENGTH]++;
+        if (!mustPostpone(row)) {
             signal.run();
         } else {
             row[SLICE_START_NANOS] = nanoTime.getAsLong();
@@ -92,6 +97,10 @@ public final class Refusals {
         row[SLICE_START_NANOS] = now - usedOfSliceNanos;
         row[LAST_SIGNAL_NANOS] = now;
         row[ENDS_WITH_GAP] = SharedThread.tryRunWhenGivenBack(() -> row[LENGTH] = 0) ? 0 : 1;
+    }
+
+    private boolean mustPostpone(long[] row) {
+        return row[LENGTH] % INTERVAL == 0 && !isInSlice(row) || row[LENGTH] > LONG_ROW && waiting.get() < MAX_WAITING;
     }
 
     private boolean isInSlice(long[] row) {

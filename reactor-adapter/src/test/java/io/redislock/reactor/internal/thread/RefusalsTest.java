@@ -39,6 +39,21 @@ class RefusalsTest {
     }
 
     @Test
+    void longRowFillsAFlatMapButPilesUpNoFurther() {
+        SharedThread.borrowFor(() -> {
+            refuse(Refusals.LONG_ROW);
+            postponed.forEach(Runnable::run);
+            postponed.clear();
+
+            refuse(Refusals.MAX_WAITING);
+            assertThat(postponed).hasSize(Refusals.MAX_WAITING);
+            refuse(10 * INTERVAL);
+        });
+
+        assertThat(postponed).hasSize(Refusals.MAX_WAITING + 10);
+    }
+
+    @Test
     void eachThreadHasItsOwnRow() {
         onNonBlockingThread(() -> refuse(INTERVAL - 1));
         SharedThread.borrowFor(() -> refuse(INTERVAL - 1));
