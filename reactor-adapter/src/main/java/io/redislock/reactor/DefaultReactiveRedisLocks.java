@@ -1,7 +1,6 @@
 package io.redislock.reactor;
 
 import io.redislock.LockInfo;
-import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.Outage;
 import io.redislock.internal.lease.Expiry;
@@ -12,6 +11,7 @@ import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
+import io.redislock.reactor.internal.callbacks.SafeListener;
 import io.redislock.reactor.internal.closing.DrainHold;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.flight.SingleFlight;
@@ -53,6 +53,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     private final TimeSource time;
     private final ShutdownPhaseTracker closing;
     private final CallbackThreadChooser signals;
+    private final @Nullable Scheduler signalOn;
+    private final OutageReporter outages;
     private final HolderNoteWriter notes;
     private final LeaseServices leases;
     private final EngineClockAndStatus engine;
@@ -71,15 +73,16 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     DefaultReactiveRedisLocks(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler signalOn,
             LocksSettings settings) {
         this.store = store;
+        this.signalOn = signalOn;
         this.time = TimeSource.of(clock);
         this.closing = new ShutdownPhaseTracker(time, settings.drainTimeoutChosen());
-        OutageReporter outages = OutageReporter.forLocks(time, key -> store.serverOf(lockKey(key)));
-        LockListener listener = new SafeListener(settings.listeners(), outages);
+        this.outages = OutageReporter.forLocks(time, key -> store.serverOf(lockKey(key)));
+        SafeListener listener = new SafeListener(settings.listeners(), outages);
         AdmissionControl admission = new AdmissionControl(store, settings.maxPending(), listener, time);
-        this.signals = new CallbackThreadChooser(time, signalOn, listener, outages, closing, admission);
-        this.table = new LockTable(store, time, closing, admission, signals);
+        this.signals = new CallbackThreadChooser(time, signalOn, closing, admission);
+        this.table = new LockTable(store, time, closing, admission, signals, listener);
         this.notes = new HolderNoteWriter(settings.instanceName(), store);
-        this.leases = new LeaseServices(store, tokens, time, closing, signals, table, notes,
+        this.leases = new LeaseServices(store, tokens, time, closing, signals, listener, table, notes,
                 settings.fencingRetention());
         this.engine = new EngineClockAndStatus(time, admission::spareParallelCapacity,
                 closing::mustRejectAcquisition, settings.drainTimeout());
@@ -88,7 +91,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.defaults = NamedExpiry.asDefaults(settings.defaults());
         this.drainTimeout = settings.drainTimeout();
         requireSupported(defaults);
-        this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table, defaults);
+        this.lowLevel = new LowLevelOperations(store, time, closing, signals, signalOn, outages, leases, table,
+                defaults);
         Disposable threads = time.applicationCodeExecutor().retainThreads();
         this.holds = new LocalHolds(table);
         this.closer = new LocksCloser(closing, table, holds, time, settings);
@@ -152,7 +156,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
     @Override
     public Optional<Outage> lastOutage() {
-        return signals.outages().lastOutage();
+        return outages.lastOutage();
     }
 
     @Override
@@ -170,7 +174,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     public Mono<LockInfo> inspect(String key) {
         LockKey lockKey = lockKey(key);
         return Mono.deferContextual(context -> {
-            DrainHold.beginIfPresent(context, closing, signals.scheduler());
+            DrainHold.beginIfPresent(context, closing, signalOn);
             return signals.publishOrReleaseIfCancelled(lockKey,
                     new InspectCall(store, time, closing, notes, table, lockKey, defaults)::createLockInfoSource);
         });

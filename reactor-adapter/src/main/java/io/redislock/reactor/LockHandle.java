@@ -146,7 +146,7 @@ final class LockHandle implements RedisLock, KeepableLock {
 
     @Override
     public TimeSource time() {
-        return held.signals().time();
+        return held.clock();
     }
 
     @Override

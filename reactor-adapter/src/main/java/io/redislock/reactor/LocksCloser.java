@@ -56,7 +56,7 @@ record LocksCloser(ShutdownPhaseTracker shutdown, LockTable table, LocalHolds ho
 
     private void onStartOfDrain(Drain drain) {
         List<HeldLease> awaited = holds.heldLeases().filter(held -> held.holders().isAwaitedByDrain()).toList();
-        awaited.forEach(held -> held.holders().stopAwaitingDroppedHandles(held.signals().time()));
+        awaited.forEach(held -> held.holders().stopAwaitingDroppedHandles(time));
         awaited.stream().max(Comparator.comparing(HeldLease::heldDuration)).ifPresent(oldest ->
                 LOG.info("Closing waits up to {} ms for the work under the lock {}{}{}", drain.timeout().toMillis(),
                         WireText.shown(oldest.key()), andOthers(awaited),

@@ -17,6 +17,7 @@ import io.redislock.reactor.internal.overload.AdmissionControl.CallOrigin;
 import io.redislock.reactor.internal.overload.SingleCommandCall;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.OwnedKey;
 import io.redislock.reactor.internal.store.StoreFailure;
@@ -36,11 +37,13 @@ import java.util.function.BiFunction;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
 
 /** The operations with an owner value that the caller chooses. */
 record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracker closing,
-        CallbackThreadChooser signals, LeaseServices leases, LockTable table, LockOptions defaults) {
+        CallbackThreadChooser signals, @Nullable Scheduler scheduler, OutageReporter outages, LeaseServices leases,
+        LockTable table, LockOptions defaults) {
 
     Mono<Boolean> take(LockKey key, String value, Duration expiry) {
         return signals.publishOrReleaseIfCancelled(key, () -> new Taking(key, value, expiry));
@@ -113,7 +116,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
             call = attempt;
             leases.excludeValueFromReplay(key, value);
             CallContext caller = CallContext.of(context);
-            boolean nested = DrainHold.beginIfPresent(context, closing, signals.scheduler())
+            boolean nested = DrainHold.beginIfPresent(context, closing, scheduler)
                     || caller.isInsideRunningWork();
             return closing.mustRejectAcquisition(nested)
                     ? refusal(key, nested ? null : caller.enclosingRunningScope(), context)
@@ -248,7 +251,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
     }
 
     private <T> Mono<T> reported(CallKind kind, LockKey key, Mono<T> call) {
-        return signals.outages().recordOutcomeOf(kind, key.name(), call);
+        return outages.recordOutcomeOf(kind, key.name(), call);
     }
 
     private <T> Mono<T> ifOpen(LockKey key, Mono<T> command) {

@@ -14,6 +14,7 @@ import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
+import io.redislock.reactor.internal.callbacks.SafeListener;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderNoteWriter;
@@ -257,11 +258,11 @@ class ArgumentsTest {
         ShutdownPhaseTracker closing = new ShutdownPhaseTracker(TimeSource.SYSTEM, true);
         OutageReporter outages = OutageReporter.forLocks(TimeSource.SYSTEM, key -> key);
         CallbackThreadChooser signals =
-                new CallbackThreadChooser(TimeSource.of(clock), null, new SafeListener(List.of(), outages), outages,
-                        closing, null);
+                new CallbackThreadChooser(TimeSource.of(clock), null, closing, null);
+        SafeListener listener = new SafeListener(List.of(), outages);
         LeaseServices leases = new LeaseServices(UNUSED, new OwnerTokens(new SecureRandom()), TimeSource.of(clock),
-                closing, signals,
-                new LockTable(UNUSED, TimeSource.of(clock), closing, null, signals),
+                closing, signals, listener,
+                new LockTable(UNUSED, TimeSource.of(clock), closing, null, signals, listener),
                 new HolderNoteWriter("", UNUSED), FINE);
         OwnedKey owned = new OwnedKey(LockKey.of("", "key"), "value", OPTIONS, false);
         return new LockHandle(new HeldLease(leases, owned,

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.LockListener;
 import io.redislock.LockLoss;
 import io.redislock.LockUnavailableException;
+import io.redislock.reactor.internal.callbacks.SafeListener;
 import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.lang.reflect.Method;

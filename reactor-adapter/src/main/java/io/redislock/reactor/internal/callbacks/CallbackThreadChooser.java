@@ -1,13 +1,11 @@
 package io.redislock.reactor.internal.callbacks;
 
-import io.redislock.LockListener;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.MonoLosslessPublishOn;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.overload.AdmissionControl;
-import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.thread.Caller;
 import io.redislock.reactor.internal.thread.CallingThread;
 import io.redislock.reactor.internal.thread.Refusals;
@@ -31,19 +29,27 @@ import reactor.util.context.ContextView;
  * are also offloaded while they need more than one thread, but listeners are not, so that they keep their order.
  * The outcome of a request's release normally returns to that request's own event loop instead.
  *
- * @param scheduler the application's scheduler, to which the chosen thread normally passes each result
- * @param listener notifies all of the application's listeners, and never throws. It may be slow, so call it only
- *     through a method such as {@link #runHereOrOffload}.
+ * <p>A listener may be slow, so call one only through a method such as {@link #runHereOrOffload}.
  */
-public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler scheduler, LockListener listener,
-        OutageReporter outages, ShutdownPhaseTracker shutdown, AdmissionControl admission, Refusals refusals) {
+public final class CallbackThreadChooser {
 
-    /** Closing waits for postponed refusals, because a batch's fallbacks may follow. A loop uses up its timeout. */
-    public CallbackThreadChooser(TimeSource time, @Nullable Scheduler scheduler, LockListener listener,
-            OutageReporter outages, ShutdownPhaseTracker shutdown, AdmissionControl admission) {
-        this(time, scheduler, listener, outages, shutdown, admission, new Refusals(
-                signal -> time.applicationCodeExecutor().runAfterCallerHasReturned(delayClose(shutdown, signal)),
-                time::nanoTime));
+    private final TimeSource time;
+    private final @Nullable Scheduler scheduler;
+    private final ShutdownPhaseTracker shutdown;
+    private final AdmissionControl admission;
+    private final Refusals refusals;
+
+    /** @param scheduler the application's scheduler, to which the chosen thread normally passes each result */
+    public CallbackThreadChooser(TimeSource time, @Nullable Scheduler scheduler, ShutdownPhaseTracker shutdown,
+            AdmissionControl admission) {
+        this.time = time;
+        this.scheduler = scheduler;
+        this.shutdown = shutdown;
+        this.admission = admission;
+        // Closing waits for postponed refusals, because a batch's fallbacks may follow. A loop uses up its timeout.
+        this.refusals = new Refusals(
+                signal -> time.applicationCodeExecutor().runAfterCallerHasReturned(delayCloseUntilRun(signal)),
+                time::nanoTime);
     }
 
     /**
@@ -162,10 +168,6 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
     }
 
     private Runnable delayCloseUntilRun(Runnable task) {
-        return delayClose(shutdown, task);
-    }
-
-    private static Runnable delayClose(ShutdownPhaseTracker shutdown, Runnable task) {
         ShutdownPhaseTracker.PendingOperation pending = shutdown.delayClose();
         return () -> {
             Steps.run(task);

@@ -1,6 +1,6 @@
 /**
- * Chooses the thread on which the application's subscribers and listeners run, in {@link CallbackThreadChooser}. The
- * threads themselves are in the package {@code thread}.
+ * Calls the application's subscribers and listeners. {@link CallbackThreadChooser} chooses their thread, from those in
+ * the package {@code thread}. {@link SafeListener} keeps their exceptions out of the engine.
  */
 @NullMarked
 package io.redislock.reactor.internal.callbacks;

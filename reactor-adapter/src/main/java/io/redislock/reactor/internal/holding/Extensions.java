@@ -8,6 +8,7 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
+import io.redislock.reactor.internal.callbacks.SafeListener;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.operator.Subscriptions;
 import io.redislock.reactor.internal.releasing.ReleaseSender;
@@ -58,6 +59,7 @@ final class Extensions {
     private final SharedKeyCommandBatcher batches;
     private final ReleaseSender releases;
     private final CallbackThreadChooser signals;
+    private final SafeListener listener;
     private final Duration fencingRetention;
     private final Queue<Extension> waiting = Queues.<Extension>unboundedMultiproducer().get();
     private volatile int steps;
@@ -69,13 +71,14 @@ final class Extensions {
     private volatile long keyEndNanos;
 
     Extensions(HeldLeaseState held, LeaseExpiryAndMaxHoldTimer time, LockStore store, SharedKeyCommandBatcher batches,
-            ReleaseSender releases, CallbackThreadChooser signals, Duration fencingRetention) {
+            ReleaseSender releases, CallbackThreadChooser signals, SafeListener listener, Duration fencingRetention) {
         this.held = held;
         this.time = time;
         this.store = store;
         this.batches = batches;
         this.releases = releases;
         this.signals = signals;
+        this.listener = listener;
         this.fencingRetention = fencingRetention;
         this.keyEndNanos = held.clock().nanoTime();
     }
@@ -179,13 +182,13 @@ final class Extensions {
     }
 
     private void suspect(Throwable failure) {
-        signals.outages().onFailure(CallKind.RENEW_OR_RELEASE, held.key(), failure);
+        listener.outages().onFailure(CallKind.RENEW_OR_RELEASE, held.key(), failure);
         if (held.lease().suspect()) {
             LOCK_LOG.warn("The lock {} is suspect: it could not be extended and ends in {} ms unless that succeeds",
                     WireText.shown(held.key()), held.lease().remaining().toMillis());
             signals.runOffTimerThread(() -> {
                 if (held.lease().isHeld()) { // no event follows the end
-                    signals.listener().suspect(held.options().name(), held.key());
+                    listener.suspect(held.options().name(), held.key());
                 }
             });
         }
@@ -240,7 +243,7 @@ final class Extensions {
         }
 
         private ReplicaWait replicaWait() {
-            return new ReplicaWait(store, signals, held.ownedKey(), timeout);
+            return new ReplicaWait(store, held.clock(), signals, listener, held.ownedKey(), timeout);
         }
 
         /** Emits the reply that counts, once any required replicas have the extension. */
@@ -269,8 +272,8 @@ final class Extensions {
                 case DONE -> {
                     if (held.lease().extended(ifDone)) {
                         time.refreshHolderNote();
-                        signals.outages().onSuccess(CallKind.RENEW_OR_RELEASE, held.key());
-                        signals.runOffTimerThread(() -> signals.listener().extended(held.options().name(), held.key()));
+                        listener.outages().onSuccess(CallKind.RENEW_OR_RELEASE, held.key());
+                        signals.runOffTimerThread(() -> listener.extended(held.options().name(), held.key()));
                         return true;
                     }
                     if (held.lease().state() == LockState.LOST && !held.lease().loss().equals(CLOSED)) {

@@ -66,7 +66,7 @@ public abstract class HeldLeaseState {
         return Context.of(context);
     }
 
-    TimeSource clock() {
+    public TimeSource clock() {
         return clock;
     }
 

@@ -6,6 +6,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
+import io.redislock.reactor.internal.callbacks.SafeListener;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.releasing.CacheEvictionLoadLockDeleter;
 import io.redislock.reactor.internal.releasing.FailoverReleaseReplay;
@@ -37,6 +38,7 @@ public final class LeaseServices {
     final TimeSource clock;
     final ShutdownPhaseTracker shutdown;
     final CallbackThreadChooser signals;
+    final SafeListener listener;
     final LocalWaitersLeaseListener events;
     final Duration fencingRetention;
     final Deadlines deadlines;
@@ -51,13 +53,14 @@ public final class LeaseServices {
 
     /** @param fencingRetention the minimum time for which Redis keeps the last fencing token of a key */
     public LeaseServices(LockStore store, OwnerTokens ownerTokens, TimeSource clock, ShutdownPhaseTracker shutdown,
-            CallbackThreadChooser signals, LocalWaitersLeaseListener events, HolderNoteWriter holderNotes,
-            Duration fencingRetention) {
+            CallbackThreadChooser signals, SafeListener listener, LocalWaitersLeaseListener events,
+            HolderNoteWriter holderNotes, Duration fencingRetention) {
         this.store = store;
         this.ownerTokens = ownerTokens;
         this.clock = clock;
         this.shutdown = shutdown;
         this.signals = signals;
+        this.listener = listener;
         this.events = events;
         this.holderNotes = holderNotes;
         this.fencingRetention = fencingRetention;
@@ -66,9 +69,9 @@ public final class LeaseServices {
         this.batcher = new SharedKeyCommandBatcher(store, deadlines);
         ReleaseRetryThrottle throttle = new ReleaseRetryThrottle(clock, shutdown);
         this.replay = new FailoverReleaseReplay(store, batcher, clock, shutdown, events::changed, throttle);
-        this.releaseSender = new ReleaseSender(store, batcher, clock, shutdown, signals, events::onReleaseReply,
-                events::changed, throttle, replay);
-        this.evictor = new CacheEvictionLoadLockDeleter(store, signals.outages(), events::changed, shutdown);
+        this.releaseSender = new ReleaseSender(store, batcher, clock, shutdown, signals, listener,
+                events::onReleaseReply, events::changed, throttle, replay);
+        this.evictor = new CacheEvictionLoadLockDeleter(store, listener.outages(), events::changed, shutdown);
         this.unconfirmedReleaseWarning = new AggregatedWarning(clock,
                 "The release of the lock {} was not confirmed in time",
                 "The releases of {} more locks were not confirmed in time, the last being {}");
@@ -124,7 +127,7 @@ public final class LeaseServices {
 
     /** The timeout starts with this call. */
     public ReplicaWait newReplicaWait(OwnedKey owned, Duration timeout) {
-        return new ReplicaWait(store, signals, owned, timeout);
+        return new ReplicaWait(store, clock, signals, listener, owned, timeout);
     }
 
     /** Ends the replay too. Timeouts that are already set still fire, and each timer stops after its last one. */

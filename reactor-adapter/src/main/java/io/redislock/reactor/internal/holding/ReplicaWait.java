@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import io.redislock.LockListener;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
@@ -10,6 +11,7 @@ import io.redislock.reactor.internal.store.OwnedKey;
 import io.redislock.reactor.internal.store.ReplicaWaitOutcome;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Durations;
+import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -19,15 +21,16 @@ import reactor.core.publisher.Mono;
  * Waits until the required replicas have acknowledged an acquisition or extension that the primary has just confirmed.
  * If the options require all connected replicas and none is connected, the wait succeeds and the listeners are told.
  */
-public record ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedKey ownedKey,
-        Supplier<Duration> timeLeft) {
+public record ReplicaWait(LockStore store, TimeSource time, CallbackThreadChooser signals, LockListener listener,
+        OwnedKey ownedKey, Supplier<Duration> timeLeft) {
 
     private static final Duration MIN_EXPIRY = Duration.ofMillis(1);
     private static final String CONNECTION_LOST_MESSAGE =
             "the connection to the primary was lost while waiting for replicas";
 
-    ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedKey ownedKey, Duration timeout) {
-        this(store, signals, ownedKey, signals.time().startCountdown(timeout));
+    ReplicaWait(LockStore store, TimeSource time, CallbackThreadChooser signals, LockListener listener,
+            OwnedKey ownedKey, Duration timeout) {
+        this(store, time, signals, listener, ownedKey, time.startCountdown(timeout));
     }
 
     /**
@@ -44,7 +47,7 @@ public record ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedK
      * {@code ABSENT} if the new primary lacks the key, and {@code OTHER} if it has another owner there.
      */
     public Mono<OwnedReply> awaitAcrossReconnects(Answer<?> answer, Duration expiry, @Nullable Fencing fencing) {
-        Supplier<Duration> expiryLeft = signals.time().startCountdown(expiry);
+        Supplier<Duration> expiryLeft = time.startCountdown(expiry);
         return awaitReplicas(answer, () -> prolongKeyAfterReconnect(expiryLeft.get(), fencing)
                 .flatMap(again -> again.reply() == OwnedReply.DONE
                         ? awaitAcrossReconnects(again, expiryLeft.get(), fencing) : Mono.just(again.reply())));
@@ -55,8 +58,7 @@ public record ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedK
                 .flatMap(outcome -> {
                     if (outcome == ReplicaWaitOutcome.NO_REPLICA) {
                         signals.runOffTimerThread(
-                                () -> signals.listener()
-                                        .unreplicated(ownedKey.options().name(), ownedKey.key().name()));
+                                () -> listener.unreplicated(ownedKey.options().name(), ownedKey.key().name()));
                     }
                     return outcome == ReplicaWaitOutcome.INTERRUPTED ? ifInterrupted.get() : Mono.just(OwnedReply.DONE);
                 });

@@ -5,6 +5,7 @@ import io.redislock.LockOptions;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
+import io.redislock.reactor.internal.callbacks.SafeListener;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.releasing.ReleaseRetryThrottle.Priority;
@@ -105,6 +106,7 @@ public final class ReleaseSender {
     private final TimeSource clock;
     private final ShutdownPhaseTracker shutdown;
     private final CallbackThreadChooser signals;
+    private final SafeListener listener;
     /** This callback and the next take the key on the wire, and notify the local waiters. */
     private final Consumer<String> onReply;
     private final Consumer<String> onGivenUp;
@@ -115,14 +117,15 @@ public final class ReleaseSender {
     private final AtomicInteger unfinishedBackgroundReleases = new AtomicInteger();
 
     public ReleaseSender(LockStore store, SharedKeyCommandBatcher batcher, TimeSource clock,
-            ShutdownPhaseTracker shutdown,
-            CallbackThreadChooser signals, Consumer<String> onReply, Consumer<String> onGivenUp,
-            ReleaseRetryThrottle throttle, FailoverReleaseReplay replay) {
+            ShutdownPhaseTracker shutdown, CallbackThreadChooser signals, SafeListener listener,
+            Consumer<String> onReply, Consumer<String> onGivenUp, ReleaseRetryThrottle throttle,
+            FailoverReleaseReplay replay) {
         this.store = store;
         this.batcher = batcher;
         this.clock = clock;
         this.shutdown = shutdown;
         this.signals = signals;
+        this.listener = listener;
         this.onReply = onReply;
         this.onGivenUp = onGivenUp;
         this.replay = replay;
@@ -153,7 +156,7 @@ public final class ReleaseSender {
                 String key = owned.key().name();
                 logGivenUp(key);
                 signals.runHereOrOffload(owned.key(),
-                        () -> signals.listener().releaseFailed(owned.options().name(), key));
+                        () -> listener.releaseFailed(owned.options().name(), key));
             }
         }).sendOrEnqueue();
     }
@@ -293,7 +296,7 @@ public final class ReleaseSender {
                 throttle.onUnthrottledRelease(store.serverOf(owned.key()));
             }
             replay.recordRelease(owned, startNanos + keyRetention.toNanos(), startNanos + maxKeyLifetime.toNanos());
-            signals.outages().onSuccess(CallKind.RENEW_OR_RELEASE, owned.key().name());
+            listener.outages().onSuccess(CallKind.RENEW_OR_RELEASE, owned.key().name());
             onReply.accept(owned.key().onTheWire());
             if (owned.copyMayFollow()) {
                 schedulePrecautionaryRepeat();
@@ -303,7 +306,7 @@ public final class ReleaseSender {
 
         @Override
         public void onError(Throwable failure) {
-            signals.outages().onFailure(CallKind.RENEW_OR_RELEASE, owned.key().name(), failure);
+            listener.outages().onFailure(CallKind.RENEW_OR_RELEASE, owned.key().name(), failure);
             if (!(failure instanceof StoreFailure storeFailure) || shouldGiveUp()) {
                 giveUp();
                 return;

@@ -298,7 +298,7 @@ abstract class AcquireCall {
             // may be an error reply such as "out of memory". Redis then rejects writes but can still reply "busy", so
             // only a successful write proves that it has recovered.
             CallKind kind = reason.getCause() == null ? CallKind.ATTEMPT : CallKind.WRITE;
-            environment.signals().outages().onFailure(kind, key.name(), reason);
+            environment.listener().outages().onFailure(kind, key.name(), reason);
             if (failure instanceof LockUnavailableException unavailable) {
                 listener().unavailable(options.name(), key.name(), timeWaited(), unavailable);
             }
@@ -354,7 +354,7 @@ abstract class AcquireCall {
     }
 
     private LockListener listener() {
-        return environment.signals().listener();
+        return environment.listener();
     }
 
     /**

@@ -155,7 +155,7 @@ final class Attempt extends QueuedCommand implements CoreSubscriber<Answer<Acqui
     public void onNext(Answer<AcquireReply> answer) {
         if (!answer.reply().acquired() && !RequiredReplicas.areRequiredBy(waiter.options)) {
             // busy says nothing of replicas
-            entry.environment.signals().outages().onSuccess(CallKind.ATTEMPT, waiter.key().name());
+            entry.environment.listener().outages().onSuccess(CallKind.ATTEMPT, waiter.key().name());
         }
         releaseSlotAfterReply();
         entry.answered(this, answer);

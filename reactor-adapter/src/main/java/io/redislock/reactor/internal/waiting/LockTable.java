@@ -4,6 +4,7 @@ import io.redislock.LockOptions;
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
+import io.redislock.reactor.internal.callbacks.SafeListener;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderRelease;
@@ -46,10 +47,10 @@ public final class LockTable implements KeyWatcher, LocalWaitersLeaseListener {
     private volatile @Nullable LeaseServices watchedLeases;
 
     public LockTable(LockStore store, TimeSource clock, ShutdownPhaseTracker closing, AdmissionControl admission,
-            CallbackThreadChooser signals) {
+            CallbackThreadChooser signals, SafeListener listener) {
         // A busy key without an expiry may hold application data. The warning about that is limited to three keys a
         // day, because one naming mistake can cause any number of such collisions.
-        this.environment = new WaitEnvironment(store, clock, clock.nanoTime(), closing, admission, signals,
+        this.environment = new WaitEnvironment(store, clock, clock.nanoTime(), closing, admission, signals, listener,
                 new CrossProcessQueueManager(store, closing, clock),
                 new PerSubjectThrottle(clock, Duration.ofDays(1), 3));
     }

@@ -53,7 +53,7 @@ final class OutageWait {
         Duration silence = Durations.min(waiter.options.commandTimeout(),
                 Duration.ofNanos(environment.nowNanos() - joinedNanos));
         if (isOutage(latest) && mayWait(silence)) {
-            environment.signals().outages().onFailure(CallKind.ATTEMPT, waiter.key().name(), latest);
+            environment.listener().outages().onFailure(CallKind.ATTEMPT, waiter.key().name(), latest);
             checkLater(reason);
         } else {
             waiter.signalUnavailable(reason);
@@ -70,7 +70,7 @@ final class OutageWait {
     }
 
     private boolean mayWait(Duration silence) {
-        Duration age = environment.signals().outages().ages().onFailure(waiter.key().name(), silence);
+        Duration age = environment.listener().outages().ages().onFailure(waiter.key().name(), silence);
         Duration limit = Durations.min(waiter.options.waitAtMost().orElse(Nanos.MAX_DURATION),
                 Durations.min(Backoff.totalDelay(waiter.options), timeOfOuterWork()));
         return age.plus(CHECK_INTERVAL).compareTo(limit) < 0

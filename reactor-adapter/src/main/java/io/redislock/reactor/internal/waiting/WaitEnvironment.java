@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.waiting;
 
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
+import io.redislock.reactor.internal.callbacks.SafeListener;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.queue.CrossProcessQueueManager;
@@ -13,8 +14,8 @@ import io.redislock.reactor.internal.time.TimeSource;
  * each of them than a field for each collaborator.
  */
 record WaitEnvironment(LockStore store, TimeSource clock, long originNanos, ShutdownPhaseTracker shutdown,
-        AdmissionControl admission, CallbackThreadChooser signals, CrossProcessQueueManager queues,
-        PerSubjectThrottle dataKeyWarningLimit) {
+        AdmissionControl admission, CallbackThreadChooser signals, SafeListener listener,
+        CrossProcessQueueManager queues, PerSubjectThrottle dataKeyWarningLimit) {
 
     /**
      * Returns the monotonic time in nanoseconds since the {@link LockTable} was created. Unlike values of

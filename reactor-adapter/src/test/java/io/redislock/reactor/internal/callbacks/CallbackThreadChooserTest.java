@@ -35,7 +35,7 @@ class CallbackThreadChooserTest {
         TimeSource time = (TimeSource) Proxy.newProxyInstance(getClass().getClassLoader(),
                 new Class<?>[] {TimeSource.class}, (proxy, method, arguments) -> loopWithoutBudget);
 
-        new CallbackThreadChooser(time, null, null, null, null, null).reportThenDeliver(LockKey.of("", "key"),
+        new CallbackThreadChooser(time, null, null, null).reportThenDeliver(LockKey.of("", "key"),
                 Context.empty(), null, () -> Caller.NONE, () -> events.add("report"), () -> events.add("result"));
 
         assertThat(events).containsExactly("signal", "report", "result");

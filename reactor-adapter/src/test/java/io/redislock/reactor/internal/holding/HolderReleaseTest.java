@@ -7,6 +7,7 @@ import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
+import io.redislock.reactor.internal.callbacks.SafeListener;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.releasing.ReleaseSender.Outcome;
@@ -22,6 +23,7 @@ import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
 import java.security.SecureRandom;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -153,9 +155,10 @@ class HolderReleaseTest {
         TimeSource time = TimeSource.of(clock);
         ShutdownPhaseTracker shutdown = new ShutdownPhaseTracker(time, true);
         EventLog listener = new EventLog();
-        CallbackThreadChooser signals = new CallbackThreadChooser(time, null, listener,
-                OutageReporter.forLocks(time, key -> key), shutdown, new AdmissionControl(store, null, listener, time));
-        return new LeaseServices(store, new OwnerTokens(new SecureRandom()), time, shutdown, signals, table,
+        CallbackThreadChooser signals = new CallbackThreadChooser(time, null, shutdown,
+                new AdmissionControl(store, null, listener, time));
+        return new LeaseServices(store, new OwnerTokens(new SecureRandom()), time, shutdown, signals,
+                new SafeListener(List.of(listener), OutageReporter.forLocks(time, key -> key)), table,
                 new HolderNoteWriter("", store), Duration.ofDays(1));
     }
 

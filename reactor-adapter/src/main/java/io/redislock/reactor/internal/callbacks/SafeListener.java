@@ -1,4 +1,4 @@
-package io.redislock.reactor;
+package io.redislock.reactor.internal.callbacks;
 
 import io.redislock.LockListener;
 import io.redislock.LockLoss;
@@ -15,16 +15,20 @@ import java.util.function.Consumer;
  * Passes events on to each of the user's listeners, and the outcomes of acquisitions to {@link OutageReporter}. What
  * listeners throw is logged and changes nothing.
  */
-final class SafeListener implements LockListener {
+public final class SafeListener implements LockListener {
 
     private static final AsyncLogger LOG = AsyncLogger.of(LockListener.class);
 
     private final List<LockListener> listeners;
     private final OutageReporter outages;
 
-    SafeListener(List<LockListener> listeners, OutageReporter outages) {
+    public SafeListener(List<LockListener> listeners, OutageReporter outages) {
         this.outages = outages;
         this.listeners = List.copyOf(listeners);
+    }
+
+    public OutageReporter outages() {
+        return outages;
     }
 
     private void report(Consumer<LockListener> event) {
