@@ -6,12 +6,15 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.work.WorkTracker;
 import kotlin.Unit;
 import kotlin.coroutines.AbstractCoroutineContextElement;
+import kotlin.coroutines.ContinuationInterceptor;
 import kotlin.coroutines.CoroutineContext;
 import kotlinx.coroutines.BuildersKt;
+import kotlinx.coroutines.CoroutineDispatcher;
 import kotlinx.coroutines.CoroutineScopeKt;
 import kotlinx.coroutines.CoroutineStart;
 import kotlinx.coroutines.Dispatchers;
 import kotlinx.coroutines.NonCancellable;
+import kotlinx.coroutines.YieldKt;
 import kotlinx.coroutines.reactor.MonoKt;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
@@ -49,7 +52,9 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
                 })
                 // hide() turns off a Reactor shortcut in which then() would throw a fatal error, such as a
                 // LinkageError, instead of passing it to onError.
-                .onErrorResume(failure -> tracker.awaitCoroutines().then(Mono.error(failure).hide()))
+                .onErrorResume(failure -> tracker.awaitCoroutines().then(yieldIfNotAcquired())
+                        .then(Mono.error(failure).hide()))
+                .switchIfEmpty(yieldIfNotAcquired())
                 .doOnTerminate(this::unlinkTrackerAndSignalEnd)
                 // hide() keeps doOnTerminate from using its variant for a ConditionalSubscriber, which would throw a
                 // fatal error, such as a LinkageError, instead of passing it to onError.
@@ -60,6 +65,15 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
                                 .subscribe(null, null, this::unlinkTrackerAndSignalEnd);
                     }
                 });
+    }
+
+    /** The outcome may have come at once, and a loop would then keep its dispatcher's thread. */
+    private Mono<Object> yieldIfNotAcquired() {
+        return Mono.defer(() -> lock == null
+                && callerContext.get(ContinuationInterceptor.Key) instanceof CoroutineDispatcher dispatcher
+                && dispatcher.isDispatchNeeded(callerContext)
+                ? MonoKt.<Unit>mono(dispatcher, (scope, done) -> YieldKt.yield(done)).then(Mono.empty())
+                : Mono.empty());
     }
 
     /** The lock is not released until the coroutine has ended. */
