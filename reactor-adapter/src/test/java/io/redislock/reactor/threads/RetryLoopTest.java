@@ -106,6 +106,23 @@ class RetryLoopTest {
         Deployment.assertStillHeld(held);
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void recursiveRetryDoesNotOverflowTheStack(boolean nonBlocking) {
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        locks.close().block(PATIENCE);
+
+        Mono<String> retried = retryByRecursion(locks, 600)
+                .subscribeOn(nonBlocking ? Schedulers.parallel() : Schedulers.boundedElastic());
+
+        assertThat(retried.toFuture()).succeedsWithin(PATIENCE).isEqualTo("gave up");
+    }
+
+    private Mono<String> retryByRecursion(ReactiveRedisLocks locks, int retries) {
+        return locks.withLock(key, lock -> Mono.just("ran"))
+                .onErrorResume(refusal -> retries == 0 ? Mono.just("gave up") : retryByRecursion(locks, retries - 1));
+    }
+
     @Test
     void slowLoopGivesAnEventLoopBack() {
         ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));

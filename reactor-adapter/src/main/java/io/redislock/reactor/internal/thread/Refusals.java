@@ -18,6 +18,8 @@ import reactor.core.scheduler.Schedulers;
  * <p>Unless another caller's refusal is waiting, a row first gets a <i>slice</i> of time in two places. In the pool, a
  * batch would otherwise spend most of its time in postponements. On Reactor's threads, a burst of separate calls would
  * be taken for a loop.
+ *
+ * <p>A retry by recursion signals each refusal inside the last one. That leaves any thread before its stack overflows.
  */
 public final class Refusals {
 
@@ -31,13 +33,17 @@ public final class Refusals {
     static final long POOL_SLICE_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
     static final long SCHEDULER_SLICE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
+    /** A default stack holds between 100 and 200 levels of {@code withLock}. */
+    static final int MAX_DEPTH = 32;
+
     private static final int LENGTH = 0;
     private static final int SLICE_START_NANOS = 1;
     private static final int LAST_SIGNAL_NANOS = 2;
     private static final int ENDS_WITH_GAP = 3;
+    private static final int DEPTH = 4;
 
     /** The value is an array, so that an application's thread does not keep the library's class loader. */
-    private final ThreadLocal<long[]> rows = ThreadLocal.withInitial(() -> new long[4]);
+    private final ThreadLocal<long[]> rows = ThreadLocal.withInitial(() -> new long[5]);
     private final Consumer<Runnable> postponement;
     private final LongSupplier nanoTime;
     private final AtomicInteger waiting = new AtomicInteger();
@@ -49,25 +55,40 @@ public final class Refusals {
     }
 
     public void deliver(Runnable signal) {
-        if (!SharedThread.isCurrent()) {
-            signal.run();
-            return;
-        }
-        long[] row = currentRow();
-        row[LENGTH]++;
-        if (!mustPostpone(row)) {
-            signal.run();
-        } else {
-            row[SLICE_START_NANOS] = nanoTime.getAsLong();
-            waiting.incrementAndGet();
-            postponement.accept(() -> {
-                waiting.decrementAndGet();
+        long[] row = rows.get();
+        try {
+            if (++row[DEPTH] > MAX_DEPTH) {
+                postpone(signal);
+            } else if (SharedThread.isCurrent()) {
+                deliverInRow(row, signal);
+            } else {
                 signal.run();
-            });
+            }
+        } finally {
+            row[DEPTH]--;
+        }
+    }
+
+    private void deliverInRow(long[] row, Runnable signal) {
+        beginRowIfNew(row);
+        row[LENGTH]++;
+        if (mustPostpone(row)) {
+            row[SLICE_START_NANOS] = nanoTime.getAsLong();
+            postpone(signal);
+        } else {
+            signal.run();
         }
         if (row[ENDS_WITH_GAP] != 0) {
             row[LAST_SIGNAL_NANOS] = nanoTime.getAsLong();
         }
+    }
+
+    private void postpone(Runnable signal) {
+        waiting.incrementAndGet();
+        postponement.accept(() -> {
+            waiting.decrementAndGet();
+            signal.run();
+        });
     }
 
     /** Call this when {@code subscribe} returns before its call has ended. */
@@ -80,15 +101,13 @@ public final class Refusals {
         }
     }
 
-    private long[] currentRow() {
-        long[] row = rows.get();
+    private void beginRowIfNew(long[] row) {
         if (row[LENGTH] == 0) {
             begin(row, 0);
         } else if (row[ENDS_WITH_GAP] != 0 && nanoTime.getAsLong() - row[LAST_SIGNAL_NANOS] >= GAP_NANOS) {
             // A loop has gaps too when it waits for a processor, so a gap renews only a part of the slice.
             begin(row, Math.max(0, row[LAST_SIGNAL_NANOS] - row[SLICE_START_NANOS] - GAP_NANOS));
         }
-        return row;
     }
 
     private void begin(long[] row, long usedOfSliceNanos) {
