@@ -252,6 +252,31 @@ class BareHandleRenewalTest {
         assertThat(Stream.of("key0", "key1", "key2")).allMatch(key -> locks.take(key, "rival", EXPIRY).block());
     }
 
+    @ParameterizedTest
+    @Tag("slow")
+    @ValueSource(booleans = {true, false})
+    void handleThatHasJoinedALeaseRenewsItUntilItIsCollected(boolean read) {
+        LockOptions options = read ? locks.defaults().readLock() : locks.defaults().reentrant();
+        List<RedisLock> handles = new ArrayList<>();
+        locks.withLock("key", options, outer -> locks.acquire("key", options).repeat(1).doOnNext(handles::add).then())
+                .block();
+
+        while (!handles.isEmpty()) {
+            virtual.pass(Duration.ofSeconds(35));
+            assertThat(locks.query("key").block()).isNotNull();
+            WeakReference<RedisLock> dropped = new WeakReference<>(handles.remove(0));
+            Await.until("the handle is collected", () -> {
+                System.gc();
+                return dropped.refersTo(null);
+            });
+        }
+        virtual.pass(Duration.ofSeconds(31));
+
+        assertThat(log.with("garbage collected without")).hasSize(1);
+        assertThat(virtual.store.releases()).isZero();
+        assertThat(locks.take("key", "rival", EXPIRY).block()).isTrue();
+    }
+
     private static ReactiveRedisLocks decorate(ReactiveRedisLocks locks, Supplier<LockOptions> defaults) {
         return new PlainDecorator(locks) {
             @Override
