@@ -131,7 +131,6 @@ final class LockHandle implements RedisLock, KeepableLock {
             return null;
         }
         LockHandle handle = new LockHandle(held, joined, first, own);
-        joined.watchJoinedHandle(handle);
         for (Turn turn : turns) {
             if (shared.test(turn) && turn.tryShare()) {
                 handle.addTurn(turn);

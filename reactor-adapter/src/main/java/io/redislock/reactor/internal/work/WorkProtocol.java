@@ -38,6 +38,7 @@ public final class WorkProtocol {
     private @Nullable WorkEnd success;
     private volatile @Nullable Disposable inRequest;
     private volatile @Nullable Reprieve reprieve;
+    private volatile @Nullable Disposable lossWatch;
 
     public WorkProtocol(WorkScope scope, LockProtectingWork lock, LockOptions options, Context caller) {
         this.options = lock.adjustToOwnOptions(options);
@@ -129,7 +130,9 @@ public final class WorkProtocol {
      */
     public Disposable markInUseAndWatch(Consumer<Throwable> onLoss) {
         scope.markLocksInUse();
-        return watch(onLoss);
+        Disposable watching = watch(onLoss);
+        lossWatch = watching;
+        return watching;
     }
 
     /** @param onLoss gets a {@link LockLostException}, or the error of a decorator's {@code lost()} */
@@ -172,7 +175,17 @@ public final class WorkProtocol {
         Mono<Boolean> release = Mono.defer(lock::release);
         WorkEnd end = endedOn == Thread.currentThread() ? success : null;
         (end == null ? release : end.followedBy(release))
-                .subscribe(null, onReleased::accept, () -> onReleased.accept(lock.errorIfLost()), caller);
+                .subscribe(null, failure -> endWatchAndReport(onReleased, failure),
+                        () -> endWatchAndReport(onReleased, lock.errorIfLost()), caller);
+    }
+
+    /** If a bare handle has joined the lease, the watch would keep handles reachable, and so the lease renewed. */
+    private void endWatchAndReport(Consumer<@Nullable Throwable> onReleased, @Nullable Throwable failure) {
+        Disposable watching = lossWatch;
+        if (watching != null) {
+            watching.dispose();
+        }
+        onReleased.accept(failure);
     }
 
     /**
