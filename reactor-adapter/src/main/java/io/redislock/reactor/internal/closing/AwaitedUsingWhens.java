@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.BooleanSupplier;
 import reactor.util.context.ContextView;
 
@@ -83,7 +84,8 @@ public final class AwaitedUsingWhens {
     }
 
     private synchronized List<Object> recordedAmong(List<Object> chain) {
-        return chain.stream().filter(awaitedBySubscriber::containsKey).toList();
+        Set<Object> recorded = awaitedBySubscriber.keySet();
+        return chain.stream().filter(recorded::contains).toList();
     }
 
     private synchronized boolean isAwaited(Object subscriber) {
