@@ -73,6 +73,15 @@ class NestedSharedLocksTest {
     }
 
     @Test
+    void handleOfReactorsUsingWhenJoinsAlthoughItsCallNamesAnExpiry() {
+        Mono<RedisLock> inner = locks.acquire("k", READ.expiry(Duration.ofSeconds(1)));
+
+        assertThat(locks.withLock("k", READ, first -> Mono.usingWhen(inner,
+                second -> Mono.just(second.value().equals(first.value())), RedisLock::release)).toFuture())
+                .isCompletedWithValue(true);
+    }
+
+    @Test
     void readsBeyondTheLimitOfJoinedCallsGetTheirOwnLease() {
         Mono<String> nested = Mono.just("read");
         for (int depth = 0; depth < 110; depth++) {

@@ -10,6 +10,7 @@ import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.work.EnclosingLocks;
+import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import java.time.Duration;
 import java.util.List;
@@ -92,7 +93,7 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
         }
         for (UndecoratedGrantedLock grant : enclosing.findGrantsForKey(key)) {
             boolean serves = grant.options().isReadLock() && grant.isAcquired()
-                    && findReasonNotToJoin(grant, "outer") == null && isRenewedAsWanted(grant.options());
+                    && findReasonNotToJoin(grant, "outer") == null && isRenewedAsWanted(grant.options(), context);
             UndecoratedGrantedLock joined = serves ? grant.join(context) : null;
             if (joined != null) {
                 return (RedisLock) joined.handle();
@@ -102,9 +103,10 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
     }
 
     /** The call may outlast the enclosing work, so the lease must neither end too early, nor ignore its limit. */
-    private boolean isRenewedAsWanted(LockOptions heldOptions) {
+    private boolean isRenewedAsWanted(LockOptions heldOptions, ContextView context) {
         Duration held = heldOptions.maxHold().orElse(null);
-        Duration wanted = (NamedExpiry.isIn(options) ? options : options.aroundWork()).maxHold().orElse(null);
+        boolean mayBeFixed = NamedExpiry.isIn(options) && ReactorUsingWhen.of(context) == null;
+        Duration wanted = (mayBeFixed ? options : options.aroundWork()).maxHold().orElse(null);
         return held != null && wanted != null
                 && (wanted.equals(held) || wanted.equals(USUAL_MAXIMUM_HOLD) && held.compareTo(wanted) > 0);
     }
