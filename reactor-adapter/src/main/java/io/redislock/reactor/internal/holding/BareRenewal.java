@@ -10,8 +10,8 @@ import reactor.util.context.ContextView;
  * The renewal that a bare handle gets if its call names no expiry, and its options say nothing about renewal. A handle
  * on its way to Reactor's {@code usingWhen} gets it too.
  *
- * <p>Nobody has asked for it, so it never ends a lease sooner than its expiry or an extension would. After the hour,
- * and once the handle is garbage collected, the lease is left to run out.
+ * <p>The call has not asked for it, so it never ends a lease sooner than its expiry or an extension would. After the
+ * hour, and once the handle is garbage collected, the lease is left to run out.
  */
 final class BareRenewal {
 

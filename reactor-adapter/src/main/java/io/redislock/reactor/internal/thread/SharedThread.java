@@ -11,7 +11,7 @@ import reactor.core.scheduler.Schedulers;
 
 /**
  * Recognizes a thread that others depend on: an event loop, a non-blocking thread, or one of the library's. Any other
- * belongs to its caller, unless the library has <i>borrowed</i> it to end a call of somebody else, as closing does.
+ * belongs to its caller, unless the library has <i>borrowed</i> it to end another caller's call, as closing does.
  */
 public final class SharedThread {
 
