@@ -1,6 +1,7 @@
 package io.redislock.spring.boot.web
 
 import io.micrometer.core.instrument.MeterRegistry
+import io.r2dbc.spi.ConnectionFactories
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.spring.boot.support.FlushedLog
 import io.redislock.spring.boot.support.WebFluxApplication
@@ -12,8 +13,10 @@ import java.net.http.HttpClient
 import java.net.http.HttpRequest
 import java.net.http.HttpResponse
 import java.util.Scanner
+import java.util.UUID
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.CopyOnWriteArrayList
+import java.util.function.Supplier
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterAll
 import org.junit.jupiter.api.AfterEach
@@ -33,6 +36,7 @@ import org.springframework.context.annotation.AnnotatedBeanDefinitionReader
 import org.springframework.http.server.reactive.HttpHandlerDecoratorFactory
 import org.springframework.mock.http.server.reactive.MockServerHttpRequest
 import org.springframework.mock.http.server.reactive.MockServerHttpResponse
+import org.springframework.r2dbc.connection.R2dbcTransactionManager
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Hooks
 import reactor.netty.ByteBufFlux
@@ -42,8 +46,12 @@ import reactor.netty.http.HttpProtocol
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @ExtendWith(OutputCaptureExtension::class)
 internal open class DisconnectTest {
+    private val connections = ConnectionFactories.get("r2dbc:h2:mem:///${UUID.randomUUID()}")
     private val shop = WebFluxApplication.start(
-        { AnnotatedBeanDefinitionReader(it).register(AnnotatedWork::class.java, Shop::class.java) },
+        {
+            AnnotatedBeanDefinitionReader(it).register(AnnotatedWork::class.java, Shop::class.java)
+            it.registerBean(R2dbcTransactionManager::class.java, Supplier { R2dbcTransactionManager(connections) })
+        },
         "server.shutdown=immediate",
         "server.http2.enabled=true",
     )
