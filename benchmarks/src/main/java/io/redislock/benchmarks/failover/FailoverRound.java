@@ -48,7 +48,7 @@ public final class FailoverRound {
 
     private static final Duration PAUSE = Duration.ofMillis(10);
     private static final LockOptions ONCE = LockOptions.defaults().waitAtMost(Duration.ZERO);
-    /** Only the renewals of the measured leases are sent. */
+    /** Fixed leases, so that the library adds no renewals to those that the round measures. */
     private static final LockOptions FIXED = LockOptions.defaults().noRenewal();
 
     private final Deployment deployment;

@@ -73,7 +73,7 @@ final class TracedVariables {
         return new Field(name.contains("$") ? owner : scannedClass, name);
     }
 
-    /** Only a compiler's fields keep an argument. Other code may write any other. */
+    /** Records a write. An argument is traced only through generated fields, as other code may write the rest. */
     void storeField(Field field, Origin origin) {
         lastStored.put(field, origin.equals(BEAN) || field.name.contains("$") ? origin : UNKNOWN);
     }
