@@ -125,12 +125,26 @@ final class LockHandle implements RedisLock, KeepableLock {
         return join(turn -> true, options, acquisition);
     }
 
+    @Override
+    public @Nullable UndecoratedGrantedLock joinAsReader(LockOptions call, ContextView acquisition) {
+        // The limit comes first, so that an outer call that ends meanwhile finds it.
+        CallTerms ofReader = CallTerms.startForReader(held, call, options.maxHold().orElseThrow(), acquisition);
+        LockHandle handle = join(turn -> true, options, acquisition);
+        if (handle == null) {
+            ofReader.removeLimit();
+        } else {
+            handle.terms = ofReader;
+        }
+        return handle;
+    }
+
     private @Nullable LockHandle join(Predicate<Turn> shared, LockOptions own, ContextView acquisition) {
         ReentrantHolders.Holder joined = holder.addNestedHolder(acquisition);
         if (joined == null) {
             return null;
         }
         LockHandle handle = new LockHandle(held, joined, first, own);
+        joined.watchJoinedHandle(handle);
         for (Turn turn : turns) {
             if (shared.test(turn) && turn.tryShare()) {
                 handle.addTurn(turn);
@@ -268,7 +282,13 @@ final class LockHandle implements RedisLock, KeepableLock {
         if (!turns.isEmpty()) {
             leaveTurns(context);
         }
+        if (terms != null) {
+            terms.removeLimit();
+        }
         if (!holder.endAndCheckIfLast(held.lease().isHeld() && !held.isRevoked())) {
+            if (first == this) {
+                held.time().onFirstCallLeft();
+            }
             return SubscribedFirst.Step.of(hasLeft() ? Outcome.DELETED : Outcome.UNANSWERED);
         }
         // The end of inner work says nothing about how the outer work has ended.

@@ -10,6 +10,7 @@ import io.redislock.reactor.support.LoggedLines;
 import io.redislock.reactor.support.PlainDecorator;
 import io.redislock.reactor.support.VirtualLocks;
 import io.redislock.testsupport.Await;
+import java.io.IOException;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Mono;
@@ -254,12 +256,21 @@ class BareHandleRenewalTest {
 
     @ParameterizedTest
     @Tag("slow")
-    @ValueSource(booleans = {true, false})
-    void handleThatHasJoinedALeaseRenewsItUntilItIsCollected(boolean read) {
+    @CsvSource({"withLock, true", "withLock, false", "withLocks, true", "withLocks, false", "usingWhen, true",
+        "usingWhenMany, true"})
+    void handleThatHasJoinedALeaseRenewsItUntilItIsCollected(String outer, boolean read) {
         LockOptions options = read ? locks.defaults().readLock() : locks.defaults().reentrant();
         List<RedisLock> handles = new ArrayList<>();
-        locks.withLock("key", options, outer -> locks.acquire("key", options).repeat(1).doOnNext(handles::add).then())
-                .block();
+        Mono<RedisLock> acquire = locks.acquire("key", options).doOnNext(handles::add);
+        // The pipeline of this usingWhen still refers to the handle that its resource has dropped.
+        Mono<Void> work = acquire.then(Mono.usingWhen(acquire.delayUntil(lock -> Mono.error(new IOException())),
+                lock -> Mono.<Void>empty(), RedisLock::release)).onErrorComplete(IOException.class);
+        (switch (outer) {
+            case "withLock" -> locks.withLock("key", options, lock -> work);
+            case "withLocks" -> locks.withLocks(List.of("key"), options, all -> work);
+            case "usingWhen" -> RedisLock.usingWhen(locks.acquireOrFail("key", options), lock -> work);
+            default -> RedisLock.usingWhenMany(locks.acquireOrFail("key", options), lock -> work).then();
+        }).block();
 
         while (!handles.isEmpty()) {
             virtual.pass(Duration.ofSeconds(35));

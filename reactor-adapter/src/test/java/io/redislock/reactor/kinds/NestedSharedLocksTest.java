@@ -1,5 +1,6 @@
 package io.redislock.reactor.kinds;
 
+import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -9,11 +10,13 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Mono;
 
 import static org.assertj.core.api.Assertions.assertThat;
@@ -106,6 +109,56 @@ class NestedSharedLocksTest {
         assertThat(ofJob).singleElement().matches(RedisLock::isAcquired);
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"withLock", "withLocks", "usingWhen", "bare"})
+    void readThatOutlastsTheOuterOneHasItsOwnHour(String form) {
+        List<RedisLock> held = new ArrayList<>();
+        Function<RedisLock, Mono<Void>> work = lock -> Mono.<Void>never().doFirst(() -> held.add(lock));
+        startAtEndOfLongRead(switch (form) {
+            case "withLock" -> locks.withLock("k", READ, work);
+            case "withLocks" -> locks.withLocks(List.of("k"), READ, all -> work.apply(all.get("k")));
+            case "usingWhen" -> RedisLock.usingWhen(locks.acquireOrFail("k", READ), work);
+            default -> locks.acquire("k", READ).doOnNext(held::add);
+        });
+
+        virtual.pass(Duration.ofMinutes(59));
+        assertThat(held).singleElement().matches(RedisLock::isAcquired);
+        assertThat(canWrite()).isFalse();
+
+        virtual.pass(Duration.ofMinutes(2));
+        assertThat(held.get(0).loss()).contains(LockLoss.MAX_HOLD_REACHED);
+        assertThat(canWrite()).isTrue();
+    }
+
+    @Test
+    void workOfReactorsUsingWhenThatOutlastsTheOuterReadKeepsWritersOutUntilItEnds() {
+        startAtEndOfLongRead(Mono.usingWhen(locks.acquire("k", READ.expiry(Duration.ofMinutes(1))),
+                lock -> Mono.delay(Duration.ofHours(3)), RedisLock::release));
+
+        virtual.pass(Duration.ofMinutes(179));
+        assertThat(canWrite()).isFalse();
+
+        virtual.pass(Duration.ofMinutes(1));
+        assertThat(canWrite()).isTrue();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2})
+    void innerReadsDoNotChangeTheMaximumHoldOfTheOuterOne(int hours) {
+        List<RedisLock> unreleased = new ArrayList<>();
+        var read = locks.withLock("k", READ.autoRenew(Duration.ofHours(hours)), outer -> locks.acquire("k", READ)
+                .doOnNext(unreleased::add)
+                .thenMany(locks.withLock("k", READ, inner -> Mono.delay(Duration.ofMinutes(7))).repeat()).then())
+                .toFuture();
+
+        virtual.pass(Duration.ofHours(hours).minusSeconds(1));
+        assertThat(read).isNotDone();
+
+        virtual.pass(Duration.ofSeconds(1));
+        assertThat(read).isCompletedExceptionally();
+        assertThat(unreleased.get(0).loss()).contains(LockLoss.MAX_HOLD_REACHED);
+    }
+
     @Test
     void innerPermitIsASecondOneAndWarnsOnlyIfItMustWait() {
         try (LoggedLines log = new LoggedLines()) {
@@ -121,6 +174,17 @@ class NestedSharedLocksTest {
             virtual.pass(Duration.ofSeconds(3));
             assertThat(waiting).isCompletedWithValue(false);
         }
+    }
+
+    private void startAtEndOfLongRead(Mono<?> job) {
+        var read = locks.withLock("k", READ, outer -> Mono.delay(Duration.ofMinutes(50)).then(Mono.deferContextual(
+                context -> Mono.just(job.onErrorComplete().contextWrite(context).toFuture())))).toFuture();
+        virtual.pass(Duration.ofMinutes(50));
+        assertThat(read).isCompleted();
+    }
+
+    private boolean canWrite() {
+        return locks.acquire("k", LockOptions.defaults().noWait()).flatMap(RedisLock::release).hasElement().block();
     }
 
     private CompletableFuture<Boolean> sharesLease(LockOptions outer, LockOptions inner) {

@@ -94,7 +94,7 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
         for (UndecoratedGrantedLock grant : enclosing.findGrantsForKey(key)) {
             boolean serves = grant.options().isReadLock() && grant.isAcquired()
                     && findReasonNotToJoin(grant, "outer") == null && isRenewedAsWanted(grant.options(), context);
-            UndecoratedGrantedLock joined = serves ? grant.join(context) : null;
+            UndecoratedGrantedLock joined = serves ? grant.joinAsReader(options, context) : null;
             if (joined != null) {
                 return (RedisLock) joined.handle();
             }

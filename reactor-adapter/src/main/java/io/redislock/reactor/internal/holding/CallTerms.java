@@ -14,19 +14,26 @@ import reactor.util.context.ContextView;
 
 /**
  * The limits of one call on a lease that an owner keeps. Once that lease serves more than its first call, it is renewed
- * for the owner, and this class ends it when a lease of the call's own would have ended.
+ * for the owner, and this class ends it when a lease of the call's own would have ended. A read lock that joins another
+ * has such limits too, because it may outlast that call.
  */
 public final class CallTerms implements HoldLimit {
 
     private final HeldLease held;
     private final LockOptions options;
     private final @Nullable ReactorUsingWhen usingWhen;
+    private final LockLoss lossAtLimit;
     private final Disposable.Swap inTimer = Disposables.swap();
     /** Is {@code null} until the lock is used. */
     private volatile @Nullable Supplier<Duration> sinceStart;
     private volatile Duration limit;
 
     public CallTerms(HeldLease held, LockOptions options, ContextView acquisition) {
+        this(held, options, acquisition, options.maxHold().isPresent() ? LockLoss.MAX_HOLD_REACHED : LockLoss.EXPIRED);
+    }
+
+    private CallTerms(HeldLease held, LockOptions options, ContextView acquisition, LockLoss lossAtLimit) {
+        this.lossAtLimit = lossAtLimit;
         this.held = held;
         this.options = options;
         this.usingWhen = ReactorUsingWhen.of(acquisition);
@@ -44,6 +51,15 @@ public final class CallTerms implements HoldLimit {
         terms.limit = Durations.max(heldFor.plus(held.time().timeLeftOfFirstCall()),
                 BareRenewal.lengthFor(held.options(), held.context()));
         terms.start(heldFor);
+        return terms;
+    }
+
+    /** @param maxHold that of the outer call. A shorter limit would end the shared lease while that call runs. */
+    public static CallTerms startForReader(HeldLease held, LockOptions options, Duration maxHold,
+            ContextView acquisition) {
+        CallTerms terms = new CallTerms(held, options, acquisition, LockLoss.MAX_HOLD_REACHED);
+        terms.limit = maxHold;
+        terms.start(Duration.ZERO);
         return terms;
     }
 
@@ -65,9 +81,13 @@ public final class CallTerms implements HoldLimit {
         return Durations.max(limit.minus(elapsed()), Duration.ZERO);
     }
 
+    public void removeLimit() {
+        inTimer.dispose();
+    }
+
     /** Returns the rest of the call's minimum hold. */
     public Duration end() {
-        inTimer.dispose();
+        removeLimit();
         return sinceStart == null ? Duration.ZERO : held.time().onCallEnded(options, elapsed());
     }
 
@@ -76,8 +96,7 @@ public final class CallTerms implements HoldLimit {
         if (usingWhen != null && usingWhen.mustRenew(options, elapsed())) {
             onExtended(options.expiry());
         }
-        return !remaining().isZero() ? null
-                : options.maxHold().isPresent() ? LockLoss.MAX_HOLD_REACHED : LockLoss.EXPIRED;
+        return remaining().isZero() ? lossAtLimit : null;
     }
 
     private Duration elapsed() {

@@ -175,6 +175,11 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
         return used ? countedHoldTime() : null;
     }
 
+    /** If calls with limits of their own outlast the first call, those limits take the place of its maximum hold. */
+    public synchronized void onFirstCallLeft() {
+        maxHoldReplaced |= used && !limits.isEmpty() && !limitsHaveEnded;
+    }
+
     private Duration countedHoldTime() {
         Duration uncounted = reservedFor;
         return uncounted == null ? Duration.ZERO : held.heldDuration().minus(uncounted);

@@ -10,6 +10,7 @@ import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.HoldersWork;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -98,6 +99,12 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     boolean mayWorkOutliveHandle(boolean firstIsRenewedAsBare) {
         return hasOpenHolderMatching(holder -> (holder.isBare() || holder.mayBeDropped())
                 && (holder != firstHolder || firstIsRenewedAsBare));
+    }
+
+    /** {@link Renewal} misses this, because the first handle can stay reachable from its acquisition's context. */
+    synchronized boolean hasOnlyCollectedJoinedHandles() {
+        return hasOpenHolderMatching(Holder::isHandleCollected)
+                && !hasOpenHolderMatching(holder -> !holder.isHandleCollected());
     }
 
     /** See {@code AwaitedUsingWhens}. */
@@ -217,8 +224,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     }
 
     /**
-     * One call that uses the lease. This object must not refer to the call's handle, because a forgotten release is
-     * detected by the handle's garbage collection.
+     * One call that uses the lease. This object must not keep the call's handle reachable, because a forgotten
+     * release is detected by the handle's garbage collection.
      */
     public final class Holder {
 
@@ -237,6 +244,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         private boolean leaderJob;
         /** Completes on {@code LEFT_WHILE_HELD}. It is {@code null} until a second call shares the lease. */
         private volatile Sinks.@Nullable Empty<Void> leftSignal;
+        private volatile @Nullable WeakReference<Object> joinedHandle;
 
         /** Returns {@code null} if this holder has already ended. */
         public @Nullable Holder addNestedHolder(ContextView acquisition) {
@@ -291,6 +299,15 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
             return hasOpenHolderMatching(other -> other != this && other.hasRunningWork())
                     ? HolderExitStatus.LEFT_AFTER_LOSS
                     : HolderExitStatus.LEFT_LAST;
+        }
+
+        public void watchJoinedHandle(Object handle) {
+            joinedHandle = new WeakReference<>(handle);
+        }
+
+        private boolean isHandleCollected() {
+            WeakReference<Object> handle = joinedHandle;
+            return handle != null && handle.refersTo(null);
         }
 
         public boolean isBare() {

@@ -104,7 +104,7 @@ final class Renewal extends Deadline {
         if (!held.lease().isHeld() || held.mustStopRenewingAfterRevocation()) {
             return;
         }
-        if (handle.get() == null) {
+        if (handle.get() == null || held.holders().hasOnlyCollectedJoinedHandles()) {
             onHandleDropped();
             return;
         }

@@ -68,7 +68,8 @@ public final class UsingWhenLocksToRelease {
     }
 
     private final ContextView outerContext;
-    private final Consumer<Mono<?>> abortAcquisition;
+    /** Is let go when the work begins. The lease refers to this tracker, and must not keep joined handles reachable. */
+    private volatile Consumer<Mono<?>> abortAcquisition;
     @GuardedBy("this")
     private final List<TrackedLock> trackedLocks = new ArrayList<>(1);
     @GuardedBy("this")
@@ -204,6 +205,7 @@ public final class UsingWhenLocksToRelease {
 
     /** Adds the unreleased locks both to the guard and to the scope, where nested calls can find them. */
     synchronized UsingWhenLockLossGuard createGuard(RedisLock emitted, UpcomingWork work) {
+        abortAcquisition = outcome -> { };
         List<RedisLock> others = new ArrayList<>();
         boolean finishOnCancel = false;
         boolean stopOnCancel = false;
