@@ -127,13 +127,10 @@ final class LockHandle implements RedisLock, KeepableLock {
 
     @Override
     public @Nullable UndecoratedGrantedLock joinAsReader(LockOptions call, ContextView acquisition) {
-        // The limit comes first, so that an outer call that ends meanwhile finds it.
-        CallTerms ofReader = CallTerms.startForReader(held, call, options.maxHold().orElseThrow(), acquisition);
         LockHandle handle = join(turn -> true, options, acquisition);
-        if (handle == null) {
-            ofReader.removeLimit();
-        } else {
-            handle.terms = ofReader;
+        if (handle != null) {
+            handle.terms = CallTerms.startForReader(held, call, options.maxHold().orElseThrow(), acquisition);
+            handle.holder.recordJoin(handle, true);
         }
         return handle;
     }
@@ -144,7 +141,7 @@ final class LockHandle implements RedisLock, KeepableLock {
             return null;
         }
         LockHandle handle = new LockHandle(held, joined, first, own);
-        joined.watchJoinedHandle(handle);
+        joined.recordJoin(handle, holder.isInJoinedReader());
         for (Turn turn : turns) {
             if (shared.test(turn) && turn.tryShare()) {
                 handle.addTurn(turn);
@@ -286,9 +283,6 @@ final class LockHandle implements RedisLock, KeepableLock {
             terms.removeLimit();
         }
         if (!holder.endAndCheckIfLast(held.lease().isHeld() && !held.isRevoked())) {
-            if (first == this) {
-                held.time().onFirstCallLeft();
-            }
             return SubscribedFirst.Step.of(hasLeft() ? Outcome.DELETED : Outcome.UNANSWERED);
         }
         // The end of inner work says nothing about how the outer work has ended.

@@ -110,7 +110,7 @@ class NestedSharedLocksTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"withLock", "withLocks", "usingWhen", "bare"})
+    @ValueSource(strings = {"withLock", "withLocks", "usingWhen", "bare", "reentrantInsideRead"})
     void readThatOutlastsTheOuterOneHasItsOwnHour(String form) {
         List<RedisLock> held = new ArrayList<>();
         Function<RedisLock, Mono<Void>> work = lock -> Mono.<Void>never().doFirst(() -> held.add(lock));
@@ -118,7 +118,8 @@ class NestedSharedLocksTest {
             case "withLock" -> locks.withLock("k", READ, work);
             case "withLocks" -> locks.withLocks(List.of("k"), READ, all -> work.apply(all.get("k")));
             case "usingWhen" -> RedisLock.usingWhen(locks.acquireOrFail("k", READ), work);
-            default -> locks.acquire("k", READ).doOnNext(held::add);
+            case "bare" -> locks.acquire("k", READ).doOnNext(held::add);
+            default -> locks.withLock("k", READ, read -> start(locks.withLock("k", READ.reentrant(), work)));
         });
 
         virtual.pass(Duration.ofMinutes(59));
@@ -139,6 +140,29 @@ class NestedSharedLocksTest {
         assertThat(canWrite()).isFalse();
 
         virtual.pass(Duration.ofMinutes(1));
+        assertThat(canWrite()).isTrue();
+    }
+
+    @Test
+    void readThatOutlastsAReentrantJobHasItsOwnHour() {
+        List<RedisLock> held = new ArrayList<>();
+        Mono<?> lateRead = Mono.delay(Duration.ofMinutes(50)).then(locks.acquire("k", READ)).doOnNext(held::add);
+        locks.withLock("k", READ, outer -> start(locks.withLock("k", READ.reentrant(), job -> lateRead))).subscribe();
+
+        virtual.pass(Duration.ofMinutes(109));
+        assertThat(held).singleElement().matches(RedisLock::isAcquired);
+
+        virtual.pass(Duration.ofMinutes(2));
+        assertThat(canWrite()).isTrue();
+    }
+
+    @Test
+    void innerReadsDoNotProlongAReentrantJob() {
+        Mono<Void> reads = locks.withLock("k", READ, inner -> Mono.delay(Duration.ofMinutes(7))).repeat().then();
+        startAtEndOfLongRead(locks.withLock("k", READ.reentrant(), job -> reads));
+
+        virtual.pass(Duration.ofMinutes(11));
+
         assertThat(canWrite()).isTrue();
     }
 
@@ -177,10 +201,14 @@ class NestedSharedLocksTest {
     }
 
     private void startAtEndOfLongRead(Mono<?> job) {
-        var read = locks.withLock("k", READ, outer -> Mono.delay(Duration.ofMinutes(50)).then(Mono.deferContextual(
-                context -> Mono.just(job.onErrorComplete().contextWrite(context).toFuture())))).toFuture();
+        var read = locks.withLock("k", READ, outer -> Mono.delay(Duration.ofMinutes(50)).then(start(job))).toFuture();
         virtual.pass(Duration.ofMinutes(50));
         assertThat(read).isCompleted();
+    }
+
+    private static Mono<Void> start(Mono<?> job) {
+        return Mono.deferContextual(context -> Mono.just(job.onErrorComplete().contextWrite(context).toFuture()))
+                .then();
     }
 
     private boolean canWrite() {

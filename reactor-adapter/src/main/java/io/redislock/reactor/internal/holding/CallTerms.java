@@ -22,20 +22,20 @@ public final class CallTerms implements HoldLimit {
     private final HeldLease held;
     private final LockOptions options;
     private final @Nullable ReactorUsingWhen usingWhen;
-    private final LockLoss lossAtLimit;
+    private final boolean ofJoinedReader;
     private final Disposable.Swap inTimer = Disposables.swap();
     /** Is {@code null} until the lock is used. */
     private volatile @Nullable Supplier<Duration> sinceStart;
     private volatile Duration limit;
 
     public CallTerms(HeldLease held, LockOptions options, ContextView acquisition) {
-        this(held, options, acquisition, options.maxHold().isPresent() ? LockLoss.MAX_HOLD_REACHED : LockLoss.EXPIRED);
+        this(held, options, acquisition, false);
     }
 
-    private CallTerms(HeldLease held, LockOptions options, ContextView acquisition, LockLoss lossAtLimit) {
-        this.lossAtLimit = lossAtLimit;
+    private CallTerms(HeldLease held, LockOptions options, ContextView acquisition, boolean ofJoinedReader) {
         this.held = held;
         this.options = options;
+        this.ofJoinedReader = ofJoinedReader;
         this.usingWhen = ReactorUsingWhen.of(acquisition);
         this.limit = Durations.max(options.maxHold().orElse(options.expiry()),
                 BareRenewal.lengthFor(options, acquisition));
@@ -57,7 +57,7 @@ public final class CallTerms implements HoldLimit {
     /** @param maxHold that of the outer call. A shorter limit would end the shared lease while that call runs. */
     public static CallTerms startForReader(HeldLease held, LockOptions options, Duration maxHold,
             ContextView acquisition) {
-        CallTerms terms = new CallTerms(held, options, acquisition, LockLoss.MAX_HOLD_REACHED);
+        CallTerms terms = new CallTerms(held, options, acquisition, true);
         terms.limit = maxHold;
         terms.start(Duration.ZERO);
         return terms;
@@ -85,10 +85,10 @@ public final class CallTerms implements HoldLimit {
         inTimer.dispose();
     }
 
-    /** Returns the rest of the call's minimum hold. */
+    /** Returns the rest of the call's minimum hold. A joined reader has none, and must leave the outer call's alone. */
     public Duration end() {
         removeLimit();
-        return sinceStart == null ? Duration.ZERO : held.time().onCallEnded(options, elapsed());
+        return sinceStart == null || ofJoinedReader ? Duration.ZERO : held.time().onCallEnded(options, elapsed());
     }
 
     @Override
@@ -96,7 +96,8 @@ public final class CallTerms implements HoldLimit {
         if (usingWhen != null && usingWhen.mustRenew(options, elapsed())) {
             onExtended(options.expiry());
         }
-        return remaining().isZero() ? lossAtLimit : null;
+        return !remaining().isZero() ? null
+                : ofJoinedReader || options.maxHold().isPresent() ? LockLoss.MAX_HOLD_REACHED : LockLoss.EXPIRED;
     }
 
     private Duration elapsed() {

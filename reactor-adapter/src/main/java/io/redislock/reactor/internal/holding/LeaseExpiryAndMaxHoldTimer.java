@@ -22,7 +22,7 @@ import reactor.core.Disposable;
  * shortened expiry too late, so {@link HeldLease} runs the check at once when the application has replaced the expiry.
  *
  * <p>A lease that an owner keeps has a {@link HoldLimit} for that owner and for each running call, which take the place
- * of {@code maxHold}.
+ * of {@code maxHold}. So do the limits of read locks that have joined the lease, once no other holder is left.
  *
  * <p>A call that locks several keys holds its first keys while it waits for the others. During that wait, they are
  * <i>reserved</i>: the time does not count toward {@code maxHold} or {@code holdAtLeast}, and {@code HeldLease} renews
@@ -119,7 +119,7 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
         Duration remaining = held.lease().remaining();
         Duration maxHold = maxHoldReplaced ? null : held.options().maxHold().orElse(null);
         Duration holdLeft = maxHold == null ? null : maxHold.minus(countedHoldTime());
-        if (holdLeft == null || remaining.compareTo(holdLeft) < 0) {
+        if (holdLeft == null || remaining.compareTo(holdLeft) < 0 || held.holders().areOnlyJoinedReadersLeft()) {
             return remaining;
         }
         if (holdLeft.isNegative() || holdLeft.isZero()) {
@@ -173,11 +173,6 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     @Nullable Duration replaceMaximumHold() {
         maxHoldReplaced = used;
         return used ? countedHoldTime() : null;
-    }
-
-    /** If calls with limits of their own outlast the first call, those limits take the place of its maximum hold. */
-    public synchronized void onFirstCallLeft() {
-        maxHoldReplaced |= used && !limits.isEmpty() && !limitsHaveEnded;
     }
 
     private Duration countedHoldTime() {

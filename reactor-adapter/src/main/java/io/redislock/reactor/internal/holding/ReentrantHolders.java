@@ -47,6 +47,10 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
      */
     private enum HolderExitStatus { OPEN, LEFT_WHILE_HELD, LEFT_AFTER_LOSS, LEFT_LAST }
 
+    /** @param inReader whether the call is, or is nested in, a read lock that has joined without being reentrant */
+    private record Join(WeakReference<Object> handle, boolean inReader) {
+    }
+
     private static final Duration HANDLE_IN_TRANSIT = Duration.ofSeconds(1);
 
     private final ShutdownPhaseTracker shutdown;
@@ -105,6 +109,10 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     synchronized boolean hasOnlyCollectedJoinedHandles() {
         return hasOpenHolderMatching(Holder::isHandleCollected)
                 && !hasOpenHolderMatching(holder -> !holder.isHandleCollected());
+    }
+
+    boolean areOnlyJoinedReadersLeft() {
+        return firstHolder.hasLeftWhileHeld() && !hasOpenHolderMatching(holder -> !holder.isInJoinedReader());
     }
 
     /** See {@code AwaitedUsingWhens}. */
@@ -244,7 +252,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         private boolean leaderJob;
         /** Completes on {@code LEFT_WHILE_HELD}. It is {@code null} until a second call shares the lease. */
         private volatile Sinks.@Nullable Empty<Void> leftSignal;
-        private volatile @Nullable WeakReference<Object> joinedHandle;
+        private volatile @Nullable Join join;
 
         /** Returns {@code null} if this holder has already ended. */
         public @Nullable Holder addNestedHolder(ContextView acquisition) {
@@ -301,13 +309,18 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
                     : HolderExitStatus.LEFT_LAST;
         }
 
-        public void watchJoinedHandle(Object handle) {
-            joinedHandle = new WeakReference<>(handle);
+        public void recordJoin(Object handle, boolean inReader) {
+            join = new Join(new WeakReference<>(handle), inReader);
+        }
+
+        public boolean isInJoinedReader() {
+            Join known = join;
+            return known != null && known.inReader;
         }
 
         private boolean isHandleCollected() {
-            WeakReference<Object> handle = joinedHandle;
-            return handle != null && handle.refersTo(null);
+            Join known = join;
+            return known != null && known.handle.refersTo(null);
         }
 
         public boolean isBare() {

@@ -76,6 +76,17 @@ internal class KeptByTransactionTest {
     }
 
     @Test
+    fun readHandleInATransactionLeavesTheMinimumHoldOfTheReadAroundIt() = LedgerApplication.run {
+        val read = locks.defaults().readLock()
+        val inner = locks.acquireOrFail("held-after", read).flatMap { it.release() }.thenReturn(1)
+
+        locks.withLock("held-after", read.holdAfter(Duration.ofSeconds(20))) { required.mono(inner) }
+            .block(Await.PATIENCE)
+
+        assertThat(locks.acquire("held-after", locks.defaults().noWait()).block(Await.PATIENCE)).isNull()
+    }
+
+    @Test
     fun joinedCallsAddNoChecksToTheCommit() = LedgerApplication.run {
         val callbacks = TransactionSynchronizationManager.forCurrentTransaction().map { it.synchronizations.size }
         val joined = Flux.range(0, 100).concatMap { required.mono(Mono.just(it)) }
