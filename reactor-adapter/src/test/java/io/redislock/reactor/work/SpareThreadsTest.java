@@ -10,8 +10,10 @@ import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ThreadFactory;
@@ -211,9 +213,20 @@ class SpareThreadsTest {
     void everyFunctionCanNestWhenAllSpareThreadsAreTaken() {
         int functions = POOL_SIZE + MAX_SPARE_THREADS;
         CyclicBarrier all = new CyclicBarrier(functions);
+        List<String> threads = new CopyOnWriteArrayList<>();
+        Mono<Integer> call = Mono.defer(() -> locks.withLockCallable(REDIS.freshKey(), outer -> {
+            threads.add(Thread.currentThread().getName());
+            return locks.withLockCallable(REDIS.freshKey(), inner -> all.await()).block();
+        }));
 
-        Flux<Integer> calls = Flux.range(0, functions).flatMap(i -> locks.withLockCallable(REDIS.freshKey(),
-                outer -> locks.withLockCallable(REDIS.freshKey(), inner -> all.await()).block()), functions);
+        // In a burst, a slow thread of the scheduler can lose all its functions to spare threads, and stay idle.
+        List<CompletableFuture<Integer>> first = new ArrayList<>();
+        while (threads.stream().filter(name -> name.startsWith("elastic")).count() < POOL_SIZE) {
+            first.add(call.toFuture());
+            Await.until("the function runs", () -> threads.size() == first.size());
+        }
+        Flux<Integer> calls = Flux.range(0, functions)
+                .flatMap(i -> i < first.size() ? Mono.fromFuture(first.get(i)) : call, functions);
 
         assertThat(calls.count().block(PATIENCE)).isEqualTo(functions);
     }
