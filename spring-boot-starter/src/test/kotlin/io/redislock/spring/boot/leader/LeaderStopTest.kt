@@ -91,6 +91,26 @@ internal class LeaderStopTest {
         assertThat(FlushedLog.read(log)).doesNotContain("failed", "was lost")
     }
 
+    @Test
+    fun transactionThatEndsAfterItsKeyIsReleasedIsNotReportedAsFailed(log: CapturedOutput) {
+        val untilTermEnds = RedisLock.current().zipWith(TransactionSynchronizationManager.forCurrentTransaction())
+            .doOnNext {
+                it.t2.registerSynchronization(
+                    object : TransactionSynchronization {
+                        override fun afterCompletion(status: Int) = it.t1.lost().delayElement(MOMENT).then()
+                    },
+                )
+            }
+        lead({ operator.transactional(methods.single("1", payment()).then(noteCommit()).then(untilTermEnds)).flux() }) {
+            val closed = beginClosing()
+            charged.complete(Unit)
+
+            assertThat(closed).succeedsWithin(Await.PATIENCE)
+            assertThat(steps).containsExactly("charge", "receipt", "commit")
+            assertThat(FlushedLog.read(log)).doesNotContain("failed", "was lost")
+        }
+    }
+
     @ParameterizedTest
     @ValueSource(strings = ["annotated", "suspending", "andAwait"])
     fun parallelPaymentsAllFinish(form: String) = lead({ Flux.range(0, 99).flatMap({ pay(form, "$it") }, 8) }) {

@@ -1,6 +1,8 @@
 package io.redislock.spring.boot.internal.transaction;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.LockLoss;
+import io.redislock.LockLostException;
 import io.redislock.reactor.internal.thread.ChainedSubscriber;
 import io.redislock.reactor.internal.work.EnclosingLeader;
 import io.redislock.reactor.internal.work.EnclosingRequest;
@@ -125,7 +127,11 @@ public final class ReprievedTransaction<T> extends ChainedSubscriber<T> implemen
         granted = true;
         stop.update(mustStop.onErrorResume(Mono::just).subscribe(reason -> {
             upstream.cancel();
-            onError(reason);
+            // The drain ends with the release of the transaction's keys, which precedes its last signal. If closing
+            // cuts a transaction off, the loss of those keys is logged.
+            if (!(reason instanceof LockLostException loss && loss.reason() == LockLoss.CLOSED)) {
+                onError(reason);
+            }
         }));
         upstream.request(Long.MAX_VALUE);
     }
