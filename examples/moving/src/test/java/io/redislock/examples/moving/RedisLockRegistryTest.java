@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import java.time.Duration;
 import java.util.ConcurrentModificationException;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Lock;
 
@@ -14,8 +16,11 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.RecipeEvent;
+import io.redislock.testsupport.Step;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -27,6 +32,7 @@ import org.springframework.integration.redis.util.RedisLockRegistry.RedisLockTyp
 import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 
 /** Old instances lock with Spring Integration's registry, new ones with this library, and they exclude each other. */
 @ExtendWith(OnRedis.class)
@@ -43,7 +49,7 @@ class RedisLockRegistryTest {
 
     // snippet: registry
     ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client)
-            .keyPrefix("orders:") // the registry key and a colon
+            .keyPrefix("orders:")
             .build();
 
     Mono<String> pay(String id) {
@@ -51,10 +57,10 @@ class RedisLockRegistryTest {
     }
     // end
 
-    private Runnable payment = () -> { };
+    private Mono<?> payment = Mono.empty();
 
     private Mono<String> charge(String id) {
-        return Version.async(payment).thenReturn("charged " + id);
+        return payment.thenReturn("charged " + id);
     }
 
     @AfterEach
@@ -76,12 +82,45 @@ class RedisLockRegistryTest {
             if (wait.isZero()) { // pay() always waits
                 return Version.migrated(locks, KEYS, locks.defaults()).call(wait, work);
             }
-            payment = work;
+            payment = Version.async(work);
             return pay("123").hasElement();
         };
 
         Version old = Version.blockingOn(() -> registry.obtain("123"));
         Version.assertExclusion(paying.uncancelled(), old.uncancelled(), 1);
+    }
+
+    /** Without the starter, a disconnect is a plain cancel. Only a timeout ends a hanging step within the hour. */
+    @ParameterizedTest
+    @EnumSource(mode = EnumSource.Mode.EXCLUDE, names = {"DISCONNECT", "HANGING_STEP"})
+    @Tag("slow")
+    void anOldInstanceGetsTheKeyOnceThePaymentHasEnded(RecipeEvent event) throws InterruptedException {
+        Step step = new Step();
+        Step sibling = new Step();
+        Sinks.Empty<Void> timeIsUp = Sinks.empty();
+        Lock old = registry.obtain("123");
+        payment = step.run();
+        CompletableFuture<Void> call = Mono.when(pay("123"), sibling.run()).timeout(timeIsUp.asMono()).toFuture();
+        step.awaitStarted(1);
+        assertThat(old.tryLock()).isFalse();
+
+        switch (event) {
+            case CALLER_TIMEOUT -> timeIsUp.tryEmitEmpty();
+            case SOURCE_FAILURE -> step.fail(new ArithmeticException());
+            case SIBLING_FAILURE -> sibling.fail(new ArithmeticException());
+            case LOSS -> OnRedis.COMMANDS.del("orders:123");
+            default -> {
+                locks.close().subscribe();
+                assertThat(old.tryLock()).isFalse();
+                step.finish();
+                sibling.finish();
+            }
+        }
+
+        Await.until("the call and its payment have ended", () -> call.isDone() && step.running() == 0);
+        assertThat(call.isCompletedExceptionally()).isEqualTo(event != RecipeEvent.SHUTDOWN);
+        assertThat(old.tryLock(10, TimeUnit.SECONDS)).as("acquired before the lease would have expired").isTrue();
+        old.unlock();
     }
 
     @ParameterizedTest

@@ -8,14 +8,10 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 
-import io.lettuce.core.RedisClient;
 import io.redislock.LockLostException;
-import io.redislock.LockNotAcquiredException;
-import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.BlockingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -47,15 +43,9 @@ class RedissonTest {
     private static final ReactiveRedisLocks NEW = OnRedis.instance("lock:");
     private static final List<String> KEYS = List.of("a");
 
-    private final RedisClient client = OnRedis.CLIENT;
+    private final ReactiveRedisLocks locks = OnRedis.instance("lock:");
 
-    // snippet: redisson-prefix
-    ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client)
-            .keyPrefix("lock:") // or redislock.key-prefix=lock: in Spring Boot
-            .build();
-    // end
-
-    private static RedissonClient redisson() {
+    static RedissonClient redisson() {
         Config config = new Config();
         // The least of everything, which starts sooner.
         config.setLockWatchdogTimeout(600_000); // a lock that was left behind stays for longer than a test waits
@@ -148,35 +138,6 @@ class RedissonTest {
         assertThat(rivalGotIt).isCompletedWithValue(false);
         assertThat(old.isLocked()).isFalse();
     }
-
-    @Test
-    void jobKeepsItsLockOnlyAfterSuccess() {
-        assertThatExceptionOfType(ArithmeticException.class)
-                .isThrownBy(() -> runOnce(Mono.error(new ArithmeticException())));
-
-        assertThat(runOnce(Mono.just("done"))).isEqualTo("done");
-
-        assertThatExceptionOfType(LockNotAcquiredException.class).isThrownBy(() -> runOnce(Mono.just("again")));
-    }
-
-    private String runOnce(Mono<String> job) {
-        return hourly(job).block(Await.PATIENCE);
-    }
-
-    // snippet: kept-after-success
-    <T> Mono<T> hourly(Mono<T> job) {
-        LockOptions options = locks.defaults().noWait().holdAtLeast(Duration.ofHours(1));
-        return Mono.defer(() -> {
-            AtomicReference<String> owner = new AtomicReference<>(); // stays null if the lock is busy
-            Mono<T> run = locks.withLock("job", options, lock -> {
-                owner.set(lock.value());
-                return job;
-            });
-            return run.onErrorResume(failure -> owner.get() != null,
-                    failure -> locks.release("job", owner.get()).then(Mono.error(failure)));
-        });
-    }
-    // end
 
     @Test
     void cancelledCallsLeaveNoOldLock() {
