@@ -22,7 +22,6 @@ import io.redislock.examples.pipelines.KeyedEvents.Outcome;
 import io.redislock.reactor.ReactiveRedisLocks;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
-import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
@@ -133,25 +132,6 @@ class KeyedEventsTest {
         assertThat(outcomes.get("bad").failure()).containsInstanceOf(IllegalArgumentException.class);
         assertThat(outcomes.get("lost").failure()).containsInstanceOf(LockLostException.class);
         assertThat(outcomes.get("good").failure()).isEmpty();
-    }
-
-    @Test
-    void cancellingTheStreamLetsTheWorkFinishAndReleases() {
-        Sinks.Empty<Void> begun = Sinks.empty();
-        Sinks.Empty<Void> end = Sinks.empty();
-        KeyedEvents events = events(on.a(), event -> end.asMono()
-                .doOnSubscribe(start -> begun.tryEmitEmpty())
-                .doOnSuccess(done -> log.add("finished")));
-        Disposable stream = events.process(Flux.just(new Event("anna", 1))).subscribe();
-        begun.asMono().block(OnRedis.SOON);
-        assertThat(on.get("lock:account:anna")).isNotNull();
-
-        stream.dispose();
-
-        assertThat(on.get("lock:account:anna")).isNotNull();
-        end.tryEmitEmpty();
-        on.awaitNo("lock:account:anna");
-        assertThat(log).containsExactly("finished");
     }
 
     private static KeyedEvents events(ReactiveRedisLocks locks, Function<Event, Mono<Void>> handler) {

@@ -19,7 +19,6 @@ final class LowLevelUse {
     }
 
     Mono<Void> chapter() {
-        // snippet: low-level
         Mono<String> updated = Mono.defer(() -> {
             String value = "stock-taking:" + UUID.randomUUID(); // unique per subscription
             return Mono.usingWhen(
@@ -29,7 +28,6 @@ final class LowLevelUse {
                     taken -> locks.release("resource:inventory", value)
                             .onErrorReturn(LockUnavailableException.class, false));
         });
-        // end
         return story.chapter("Low level: take and release with a value of your own",
                 updated.doOnNext(story::tell)
                         .then(story.tellHolder(locks, "resource:inventory")));

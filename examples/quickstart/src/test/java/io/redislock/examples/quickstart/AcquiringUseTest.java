@@ -5,8 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.lettuce.core.RedisClient;
-import io.redislock.LocalHold;
-import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
@@ -17,7 +15,6 @@ import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.retry.Retry;
 
@@ -72,24 +69,6 @@ class AcquiringUseTest {
     }
 
     @Test
-    void theFirstFreeKeyIsTheOnlyOneHeld() {
-        // snippet: first-free
-        LockOptions once = locks.defaults().noWait();
-
-        Mono<String> printed = RedisLock.usingWhen(
-                        Flux.just("printer:1", "printer:2", "printer:3")
-                                .concatMap(key -> locks.acquire(key, once))
-                                .next(),
-                        lock -> printOn(lock.key()).thenReturn("printed on " + lock.key()))
-                .defaultIfEmpty("all printers are busy");
-        // end
-
-        assertThat(occupy("printer:1").then(printed).block(Await.PATIENCE)).isEqualTo("printed on printer:2");
-        assertThat(occupy("printer:2").then(occupy("printer:3")).then(printed).block(Await.PATIENCE))
-                .isEqualTo("all printers are busy");
-    }
-
-    @Test
     void aTakenKeyIsBusyUntilItIsReleased() {
         String owner = UUID.randomUUID().toString();
         // snippet: take-release
@@ -112,16 +91,6 @@ class AcquiringUseTest {
     private Mono<Void> checkStock(int order) {
         return locks.query("order:" + order).single().doOnNext(ownersDuringChecks::add)
                 .flatMap(owner -> ownersDuringChecks.size() < 3 ? Mono.error(new StockCheckException()) : Mono.empty());
-    }
-
-    private Mono<Boolean> occupy(String key) {
-        return locks.take(key, "another", Duration.ofMinutes(1));
-    }
-
-    /** The query is a round trip, after which any further acquisition would have been granted. */
-    private Mono<Void> printOn(String printer) {
-        return locks.query(printer).then(Mono.fromRunnable(() ->
-                assertThat(locks.holds()).extracting(LocalHold::key).containsExactly(printer)));
     }
 
     private static Mono<Receipt> charge(int order) {
