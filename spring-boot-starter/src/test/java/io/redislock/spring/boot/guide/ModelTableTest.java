@@ -2,6 +2,7 @@ package io.redislock.spring.boot.guide;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.sync.RedisCommands;
+import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Contexts;
 import io.redislock.spring.boot.Leader;
@@ -156,7 +157,14 @@ class ModelTableTest {
 
     /** The hour is shortened. Tests in virtual time show where Reactor's {@code usingWhen} has it by default. */
     private String maximumHold(ObservedWork work) {
-        work.under(locks, locks.defaults().autoRenew(Duration.ofSeconds(2))).onErrorComplete().subscribe();
+        LockOptions twoSeconds = locks.defaults().autoRenew(Duration.ofSeconds(2));
+        work.under(locks, twoSeconds).onErrorComplete().subscribe();
+        if (work.isBlocking()) {
+            ObservedWork deaf = new ObservedWork(Form.BLOCKING, redis);
+            byKey.put(deaf.key, deaf);
+            deaf.under(locks, twoSeconds).onErrorComplete().subscribe();
+            return work.describeLoss(() -> { }) + ", or " + deaf.describeKeyWithoutReturn();
+        }
         return (work.isOfUsingWhen() ? "Only in a request or with `autoRenew`: " : "") + work.describeLoss(() -> { });
     }
 

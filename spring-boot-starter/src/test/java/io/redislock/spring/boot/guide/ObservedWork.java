@@ -70,6 +70,10 @@ final class ObservedWork {
         return form == Form.MONO_USING_WHEN || form == Form.FLUX_USING_WHEN;
     }
 
+    boolean isBlocking() {
+        return form == Form.BLOCKING;
+    }
+
     boolean hasBegun() {
         return begun.isDone();
     }
@@ -103,6 +107,14 @@ final class ObservedWork {
         return stopped.getNow("Runs on") + "; " + (gone ? "gone" : describeRelease());
     }
 
+    String describeKeyWithoutReturn() {
+        Await.until("the work is interrupted", stopped::isDone);
+        if (isFree()) {
+            return "is released while it runs on";
+        }
+        return Await.within(Duration.ofSeconds(40), this::isFree) ? "expires while it runs on" : "stays";
+    }
+
     /** Rounds down to one of the limits that the library has, because a busy machine only adds time. */
     private int secondsUntilEnd(Runnable event, BooleanSupplier otherEnd) {
         Await.until("the work has begun", this::hasBegun);
@@ -119,7 +131,7 @@ final class ObservedWork {
     }
 
     private String describeRelease() {
-        boolean keptForFunction = form == Form.BLOCKING && !Await.within(Duration.ofMillis(200), this::isFree);
+        boolean keptForFunction = isBlocking() && !Await.within(Duration.ofMillis(200), this::isFree);
         letReturn();
         if (Await.within(SOON, this::isFree)) {
             return keptForFunction ? "released on return" : "released";
