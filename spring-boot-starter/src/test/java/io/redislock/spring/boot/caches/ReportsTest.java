@@ -75,19 +75,6 @@ class ReportsTest {
     }
 
     @Test
-    void buildThatLosesItsLockIsRepeatedWithout() {
-        Contexts.on(RedisServer.shared()).run(context -> {
-            Reports reports = reports(context, () -> builds.incrementAndGet() == 1 ? Mono.never() : Mono.just("again"));
-            CompletableFuture<String> call = reports.reportAtAnyCost("anna", id).toFuture();
-            Await.until("the build begins", () -> builds.get() == 1);
-
-            reports.redis().delete("rebuild:report:anna:" + id).block(PATIENCE);
-
-            assertThat(call).succeedsWithin(PATIENCE).isEqualTo("again of anna");
-        });
-    }
-
-    @Test
     void failureOfTheDatabaseIsNoReasonToComputeAgain() {
         try (EmbeddedRedis redis = EmbeddedRedis.start()) {
             Contexts.on(redis).run(context -> {

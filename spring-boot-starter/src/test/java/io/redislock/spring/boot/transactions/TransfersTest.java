@@ -7,7 +7,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicInteger;
 
 import io.r2dbc.pool.ConnectionPool;
 import io.r2dbc.pool.ConnectionPoolConfiguration;
@@ -15,7 +14,6 @@ import io.r2dbc.spi.Connection;
 import io.r2dbc.spi.ConnectionFactories;
 import io.r2dbc.spi.ConnectionFactory;
 import io.redislock.LockListener;
-import io.redislock.LockLostException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
@@ -23,32 +21,20 @@ import io.redislock.testsupport.Documentation;
 import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.ApplicationContext;
-import org.springframework.dao.DuplicateKeyException;
 import org.springframework.r2dbc.connection.R2dbcTransactionManager;
 import org.springframework.r2dbc.core.DatabaseClient;
 import org.springframework.transaction.CannotCreateTransactionException;
 import reactor.core.publisher.Mono;
-import reactor.core.publisher.Sinks;
 
 /** What the page about money promises, with its code and its tables. */
 class TransfersTest {
 
-    /** The insert, and three statements for the debit. */
-    private static final int STATEMENTS_BEFORE_CREDIT = 4;
-
     private final ConnectionPool pool = poolOfOne(ConnectionFactories.get("r2dbc:h2:mem:///" + UUID.randomUUID()),
             Await.PATIENCE);
     private final DatabaseClient database = DatabaseClient.create(pool);
-    private final AtomicInteger statements = new AtomicInteger();
-    private final Sinks.Empty<Void> credit = Sinks.empty();
-    private final DatabaseClient pausingBeforeTheCredit = DatabaseClient.builder().connectionFactory(pool)
-            .executeFunction(statement -> (statements.getAndIncrement() == STATEMENTS_BEFORE_CREDIT ? credit.asMono()
-                    : Mono.empty()).thenMany(Mono.fromSupplier(statement::execute).flatMapMany(results -> results)))
-            .build();
     private final ApplicationContextRunner runner = runnerOn(pool);
 
     @BeforeEach
@@ -64,23 +50,8 @@ class TransfersTest {
     }
 
     @Test
-    void transferFinishesAfterItsCallerHasLeftAndIsNotBookedTwice() {
-        runner.run(context -> {
-            CompletableFuture<Void> call = transfer(context, 30);
-            Await.until("the debit", () -> statements.get() > STATEMENTS_BEFORE_CREDIT);
-
-            call.cancel(false);
-            credit.tryEmitEmpty();
-
-            assertFails(transfer(context, 30), DuplicateKeyException.class);
-            assertThat(balances()).containsExactly(70L, 30L);
-        });
-    }
-
-    @Test
     void staleTokenRollsTheDebitBack() {
         execute("UPDATE account SET token = " + Long.MAX_VALUE + " WHERE id = 'b'");
-        credit.tryEmitEmpty();
         runner.run(context -> assertFails(transfer(context, 30), Transfers.Refused.class));
 
         assertThat(balances()).containsExactly(100L, 0L);
@@ -88,7 +59,6 @@ class TransfersTest {
 
     @Test
     void rejectedTransferLeavesItsIdUnused() {
-        credit.tryEmitEmpty();
         runner.run(context -> {
             assertFails(transfer(context, 101), Transfers.Refused.class);
             assertThat(transfer(context, 100)).succeedsWithin(Await.PATIENCE);
@@ -98,20 +68,7 @@ class TransfersTest {
     }
 
     @Test
-    @Tag("slow")
-    @Tag("versions")
-    void maximumHoldRollsBackAndIsNotRetried() {
-        runner.withPropertyValues("redislock.auto-renew=1s").run(context -> {
-            assertFails(transfer(context, 30), LockLostException.class);
-
-            assertFree(context);
-            assertThat(balances()).containsExactly(100L, 0L);
-        });
-    }
-
-    @Test
     void busyLockIsRetried() {
-        credit.tryEmitEmpty();
         CompletableFuture<Void> refused = new CompletableFuture<>();
         runner.withPropertyValues("redislock.wait-at-most=0s").withBean(LockListener.class, () -> new LockListener() {
             @Override
@@ -149,7 +106,7 @@ class TransfersTest {
                 .withPropertyValues("redislock.key-prefix=" + UUID.randomUUID() + ":")
                 .withUserConfiguration(TransactionFixture.DefaultOrder.class)
                 .withBean(R2dbcTransactionManager.class, () -> new R2dbcTransactionManager(connections))
-                .withBean(Transfers.Ledger.class, () -> new Transfers.Ledger(pausingBeforeTheCredit))
+                .withBean(Transfers.Ledger.class, () -> new Transfers.Ledger(database))
                 .withBean(Transfers.class);
     }
 

@@ -47,7 +47,7 @@ internal open class Jobs(private val sendInvoices: suspend () -> Unit) {
     // end
 }
 
-internal class Bookings(private val locks: ReactiveRedisLocks) {
+internal class Bookings(private val locks: ReactiveRedisLocks, private val write: suspend () -> Unit = {}) {
     private val reserved = HashSet<String>()
 
     // snippet: kotlin-keys
@@ -59,7 +59,7 @@ internal class Bookings(private val locks: ReactiveRedisLocks) {
 
     private fun areFree(seats: List<String>) = seats.none(reserved::contains)
 
-    private fun reserve(seats: List<String>) = reserved.addAll(seats)
+    private suspend fun reserve(seats: List<String>) = write().let { reserved.addAll(seats) }
 }
 
 @RestController

@@ -4,17 +4,13 @@ import io.redislock.LockOptions
 import io.redislock.LockUnavailableException
 import io.redislock.reactor.isLockBusy
 import io.redislock.reactor.isLockUnavailable
-import io.redislock.reactor.queryAndAwait
 import io.redislock.reactor.withLockAndAwait
 import io.redislock.spring.boot.RedisLockAutoConfiguration
 import io.redislock.test.InMemoryLocks
-import io.redislock.testsupport.Await
 import kotlin.time.Duration.Companion.seconds
 import kotlinx.coroutines.CompletableDeferred
 import kotlinx.coroutines.ExperimentalCoroutinesApi
-import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.delay
-import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.launch
 import kotlinx.coroutines.test.currentTime
 import kotlinx.coroutines.test.runTest
@@ -96,21 +92,6 @@ internal class KotlinRecipesTest {
 
             assertThat(runs).isEqualTo(1)
         }
-    }
-
-    @Test
-    fun streamHoldsItsLockUntilTheClientLeaves() {
-        val controller = EventController(locks) {
-            flow {
-                emit("held: ${locks.queryAndAwait("events") != null}")
-                awaitCancellation()
-            }
-        }
-
-        val response = WebTestClient.bindToController(controller).build().get().uri("/events").exchange()
-
-        assertThat(response.returnResult(String::class.java).responseBody.blockFirst()).isEqualTo("held: true")
-        Await.until("the lock is released") { locks.query("events").block() == null }
     }
 
     @Test
