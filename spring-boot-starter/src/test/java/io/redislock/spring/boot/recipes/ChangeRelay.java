@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.recipes;
 
+import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Leader;
 import java.time.Duration;
 import org.springframework.stereotype.Component;
@@ -20,19 +21,22 @@ class ChangeRelay {
         Mono<Void> saveCheckpoint(long position);
     }
 
+    private final ReactiveRedisLocks locks;
     private final Feed feed;
 
-    ChangeRelay(Feed feed) {
+    ChangeRelay(ReactiveRedisLocks locks, Feed feed) {
+        this.locks = locks;
         this.feed = feed;
     }
 
     @Leader("relay")
     Flux<Void> relay() {
+        var finishing = locks.defaults().reentrant().finishOnCancel();
         return feed.loadCheckpoint().timeout(Duration.ofSeconds(10))
                 .flatMapMany(feed::changesAfter)
-                .concatMap(change -> feed.publish(change)
+                .concatMap(change -> locks.withLock("relay", finishing, lock -> feed.publish(change)
                         .then(Mono.defer(() -> feed.saveCheckpoint(change.position())))
-                        .timeout(Duration.ofSeconds(10)));
+                        .timeout(Duration.ofSeconds(15))));
     }
 }
 // end

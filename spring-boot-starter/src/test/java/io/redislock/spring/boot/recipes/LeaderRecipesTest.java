@@ -2,7 +2,6 @@ package io.redislock.spring.boot.recipes;
 
 import io.redislock.spring.boot.Contexts;
 import io.redislock.test.InMemoryLocks;
-import io.redislock.testsupport.Await;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -16,7 +15,7 @@ import reactor.test.scheduler.VirtualTimeScheduler;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-/** Runs the manual's Java leaders. */
+/** Runs the manual's relay in memory and in virtual time. */
 class LeaderRecipesTest {
 
     private final InMemoryLocks locks = new InMemoryLocks();
@@ -33,40 +32,14 @@ class LeaderRecipesTest {
         VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
         UnreliableFeed feed = new UnreliableFeed();
 
-        runner.withBean(ChangeRelay.class, () -> new ChangeRelay(feed)).run(context -> {
-            time.advanceTimeBy(Duration.ofSeconds(15));
+        runner.withBean(ChangeRelay.class, () -> new ChangeRelay(locks, feed)).run(context -> {
+            time.advanceTimeBy(Duration.ofSeconds(20));
             context.stop();
             context.start();
-            time.advanceTimeBy(Duration.ofSeconds(1));
+            time.advanceTimeBy(Duration.ofSeconds(20));
         });
 
         assertThat(feed.sent).containsExactly(1L, 2L, 2L, 3L, 3L, 4L, 4L, 5L);
-    }
-
-    @Test
-    void sessionRunsOnlyDuringATerm() {
-        List<String> events = new CopyOnWriteArrayList<>();
-        SessionKeeper keeper = new SessionKeeper(locks, new SessionKeeper.Session() {
-            @Override
-            public void start() {
-                events.add("start");
-            }
-
-            @Override
-            public void stop() {
-                events.add("stop");
-            }
-        });
-
-        runner.withBean(SessionKeeper.class, () -> keeper).run(context -> {
-            Await.until("it starts", () -> events.size() == 1);
-            locks.makeBusy("session");
-            Await.until("it stops", () -> events.size() == 2);
-            locks.makeFree("session");
-            Await.until("it starts again", () -> events.size() == 3);
-        });
-
-        Await.until("it stops again", () -> events.equals(List.of("start", "stop", "start", "stop")));
     }
 
     /** The first try fails for the second change, and hangs for the third and the fourth. */

@@ -2,6 +2,7 @@ package io.redislock.spring.boot.recipes;
 
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Leader;
+import java.util.concurrent.CountDownLatch;
 import reactor.core.publisher.Mono;
 
 class SessionKeeper {
@@ -23,15 +24,16 @@ class SessionKeeper {
     // snippet: leader-service
     @Leader("session")
     Mono<Boolean> session() {
+        var termEnded = new CountDownLatch(1);
         return locks.withLockCallable("session", locks.defaults().reentrant().stopOnCancel(), lock -> {
             try {
                 session.start();
-                Thread.sleep(Long.MAX_VALUE); // until the end of the term interrupts it
+                termEnded.await(); // start() may have swallowed the interrupt
                 return true;
             } finally {
                 session.stop();
             }
-        });
+        }).doFinally(signal -> termEnded.countDown());
     }
     // end
 }
