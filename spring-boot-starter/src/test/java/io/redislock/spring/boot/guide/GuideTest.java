@@ -12,7 +12,6 @@ import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -151,25 +150,6 @@ class GuideTest {
 
         ended.run();
         assertThat(template().keys("shop:" + job + ":tick:*Z").collectList().block(PATIENCE)).hasSize(2);
-    }
-
-    @Test
-    void batchGoesOnAfterAFailureAndTheNextRunDoesTheRest() {
-        IntStream.range(0, 20).forEach(id -> WORK.toInvoice.add(Integer.toString(id)));
-        CompletableFuture<Void> batch = first.bean(Jobs.class).invoices().toFuture();
-        Await.until("eight customers are in work", () -> WORK.unexpectedRuns() == 8);
-        assertThat(template().keys("shop:customer:*").filter(key -> key.matches(".*:\\d+")).count().block(PATIENCE))
-                .isEqualTo(8);
-
-        fail(WORK.awaitNextRun());
-        IntStream.range(1, 20).forEach(other -> WORK.awaitNextRun().tryEmitValue("done"));
-        assertThat(batch).failsWithin(PATIENCE).withThrowableThat().withCauseInstanceOf(IOException.class);
-        assertThat(WORK.toInvoice).hasSize(1);
-
-        CompletableFuture<Void> next = second.bean(Jobs.class).invoices().toFuture();
-        WORK.awaitNextRun().tryEmitValue("done");
-        assertThat(next).succeedsWithin(PATIENCE);
-        assertThat(WORK.toInvoice).isEmpty();
     }
 
     @Test

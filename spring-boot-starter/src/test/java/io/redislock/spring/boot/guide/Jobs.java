@@ -1,13 +1,15 @@
 package io.redislock.spring.boot.guide;
 
-import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Locked;
 import java.time.LocalDate;
 import java.time.ZoneOffset;
+import org.springframework.context.event.ContextClosedEvent;
+import org.springframework.context.event.EventListener;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.stereotype.Component;
+import org.springframework.util.Assert;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -27,19 +29,29 @@ class Jobs {
 
     private final ReactiveRedisLocks locks;
     private final Tasks tasks;
+    private volatile boolean closing;
 
     Jobs(ReactiveRedisLocks locks, Tasks tasks) {
         this.locks = locks;
         this.tasks = tasks;
     }
 
-    // A batch: every night at three, eight customers at a time.
+    // A batch: eight customers at a time.
     @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
     @Locked("'invoices'")
     public Mono<Void> invoices() {
         return tasks.customersToInvoice()
-                .flatMapDelayError(id -> locks.withLock("customer:" + id, lock -> tasks.invoiceIfDue(id)), 8, 1)
+                .doOnNext(id -> Assert.state(!closing, "Closing"))
+                .flatMapDelayError(id -> locks.withLock("customer:" + id, lock -> {
+                    Assert.state(!closing, "Closing"); // it may have waited
+                    return tasks.invoiceIfDue(id);
+                }), 8, 1)
                 .then();
+    }
+
+    @EventListener(ContextClosedEvent.class)
+    public void onClose() {
+        closing = true;
     }
 
     // Fixed rate: five minutes from one start to the next.
@@ -56,18 +68,18 @@ class Jobs {
         return tasks.cleanUp();
     }
 
-    // An outbox or a poller: one instance at a time, as often as possible.
+    // An outbox or a poller: any one instance takes the next batch.
     @Scheduled(fixedDelay = 1000)
     @Locked(value = "'outbox'", skipIfBusy = true)
     public Mono<Void> outbox() {
         return tasks.sendOutboxBatch();
     }
 
-    // Blocking work, every night at four.
+    // Blocking work, on the job's own key.
     @Scheduled(cron = "0 0 4 * * *", zone = "UTC")
     @Locked("'archive'")
     public Mono<Integer> archive() {
-        LockOptions inside = locks.defaults().reentrant();
+        var inside = locks.defaults().reentrant();
         return locks.withLockCallable("archive", inside, lock -> tasks.archiveWithJdbc(LocalDate.now(ZoneOffset.UTC)));
     }
 }
