@@ -4,6 +4,7 @@ import static io.redislock.testsupport.Await.PATIENCE;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.lettuce.core.RedisClient;
+import io.lettuce.core.ScanArgs;
 import io.lettuce.core.api.sync.RedisCommands;
 import io.redislock.LockListener;
 import io.redislock.LockLoss;
@@ -103,7 +104,8 @@ public final class RecipeTrial implements LockListener {
                     .isEqualTo(recipe.isIdempotent() ? 1 : writes + 1);
             recipe.shutDown(second);
         });
-        assertThat(redis.keys("*")).allSatisfy(key -> assertThat(redis.pttl(key)).as(key).isNotEqualTo(-1));
+        assertThat(redis.scan(ScanArgs.Builder.limit(1000)).getKeys())
+                .allSatisfy(key -> assertThat(redis.pttl(key)).as(key).isNotEqualTo(-1));
     }
 
     private List<String> shortenedLimits() {
