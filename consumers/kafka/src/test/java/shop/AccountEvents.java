@@ -34,7 +34,7 @@ class AccountEvents {
             containerPostProcessor = "retryUntilApplied")
     void onEvent(ConsumerRecord<String, String> record) {
         String id = record.key();
-        var options = locks.defaults().name("account-events").finishOnCancel();
+        var options = locks.defaults().name("account-events").finishOnCancel().autoRenew(Duration.ofMinutes(2));
         locks.withLock("account:" + id, options, lock -> accounts.apply(id, record.value()))
                 .block(Duration.ofSeconds(40)); // for the wait and the work together
     }

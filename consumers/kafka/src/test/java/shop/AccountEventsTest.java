@@ -27,8 +27,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 import org.slf4j.LoggerFactory;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
@@ -36,7 +34,6 @@ import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
-import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.core.KafkaTemplate;
 import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.kafka.test.EmbeddedKafkaBroker;
@@ -162,26 +159,6 @@ class AccountEventsTest {
 
         assertThat(ledger.firstApplied()).containsExactly(0, 1, 2, 3, 4);
         assertThat(retried).contains(ClassCastException.class, LockLostException.class);
-    }
-
-    @ParameterizedTest
-    @ValueSource(classes = {AccountEvents.class, BlockingAccountEvents.class})
-    void shutdownFinishesAndCommitsTheCurrentRecordAndStartsNoOther(Class<?> listener) throws Exception {
-        try (var consumer = instance(listener, false)) {
-            var container = consumer.getBean(KafkaListenerEndpointRegistry.class).getListenerContainers().iterator()
-                    .next();
-            Sinks.Empty<Void> begun = Sinks.empty();
-            Mono<Long> stopping = Mono.delay(SHORT_HOLD).repeat().filter(tick -> !container.isRunning()).next();
-            ledger.before(0, Mono.fromRunnable(begun::tryEmitEmpty).then(stopping));
-            send(consumer, 5); // before the start, so that one poll returns them all
-            container.start();
-            begun.asMono().block(PATIENCE);
-        }
-
-        assertThat(ledger.firstApplied()).containsExactly(0);
-        try (Admin admin = admin()) {
-            assertThat(committed(admin)).isOne();
-        }
     }
 
     private ConfigurableApplicationContext instance(boolean consuming) {

@@ -4,22 +4,30 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.redislock.LockListener;
+import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import java.io.IOException;
+import java.lang.reflect.Proxy;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.amqp.core.QueueBuilder;
 import org.springframework.amqp.rabbit.connection.CachingConnectionFactory;
@@ -29,6 +37,7 @@ import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.support.GenericApplicationContext;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 import redis.embedded.RedisServer;
@@ -40,6 +49,7 @@ class AccountEventsTest {
 
     private static final String QUEUE = "account-events";
     private static final String DEAD_LETTERS = "dead-letters";
+    private static final String KEY = "account:7";
     private static final int EVENTS = 300;
     private static final int OUTAGE_AT = 100;
     private static final Duration OUTAGE = Duration.ofSeconds(10);
@@ -54,6 +64,11 @@ class AccountEventsTest {
     private final RabbitAdmin admin = new RabbitAdmin(connections);
     private final List<Integer> applied = new CopyOnWriteArrayList<>();
     private final Sinks.Empty<Void> attemptFailed = Sinks.empty();
+    private int holdSpeedUp = 1;
+    private String drainTimeout = "1m";
+
+    /** The listener has no timeout of its own. */
+    enum Event { FAILED_WORK, BROKEN_CONNECTION, HANGING_STEP, SHUTDOWN, SHUTDOWN_THAT_RUNS_OUT, LOSS }
 
     @EnableAutoConfiguration
     static class Shop {
@@ -120,7 +135,7 @@ class AccountEventsTest {
             send(3);
             attemptFailed.asMono().block(PATIENCE);
         }
-        assertThat(log).as("the listener gave up before its container did").doesNotContain("unresponsive consumer");
+        assertThat(log).as("the listener gave up before its container did").contains("Successfully waited for workers");
         assertThat(applied).isEmpty();
         await().atMost(PATIENCE).until(() -> messagesIn(QUEUE) + messagesIn(DEAD_LETTERS) == 3);
         assertThat(messagesIn(DEAD_LETTERS)).isZero();
@@ -133,21 +148,83 @@ class AccountEventsTest {
         assertThat(applied).containsExactly(0, 1, 2);
     }
 
-    @ParameterizedTest
-    @ValueSource(classes = {AccountEvents.class, BlockingAccountEvents.class})
-    void workThatOutlastsItsContainerFinishesInTheDrain(Class<?> listener) throws IOException {
-        Sinks.Empty<Void> begun = Sinks.empty();
-        Sinks.Empty<Void> draining = Sinks.empty();
-        send(1);
+    @ParameterizedTest(name = "{0}, blocking work: {1}")
+    @CsvSource({
+        "FAILED_WORK, false", "BROKEN_CONNECTION, false", "HANGING_STEP, false", "SHUTDOWN, false", "LOSS, false",
+        "FAILED_WORK, true", "BROKEN_CONNECTION, true", "HANGING_STEP, true", "SHUTDOWN, true", "LOSS, true",
+        "SHUTDOWN_THAT_RUNS_OUT, false", "SHUTDOWN_THAT_RUNS_OUT, true"
+    })
+    @Tag("slow")
+    void consumerResumesAndDeadLettersOnlyFailedWork(Event event, boolean blocking, CapturedOutput log)
+            throws IOException {
+        Class<?> listener = blocking ? BlockingAccountEvents.class : AccountEvents.class;
+        var begun = new CompletableFuture<Void>();
+        var cancelled = new AtomicBoolean();
+        Sinks.Empty<Void> end = Sinks.empty();
+        Mono<Void> pause = end.asMono().doOnCancel(() -> cancelled.set(true));
+        holdSpeedUp = event == Event.HANGING_STEP ? 60 : 1;
+        drainTimeout = event == Event.SHUTDOWN_THAT_RUNS_OUT ? "100ms" : "1m";
+        boolean shutsDown = event == Event.SHUTDOWN || event == Event.SHUTDOWN_THAT_RUNS_OUT;
+        send(3);
 
-        try (var consumer = consumer(listener, (id, event) ->
-                Mono.fromRunnable(begun::tryEmitEmpty).then(draining.asMono()).then(apply(id, event)))) {
-            begun.asMono().block(PATIENCE);
-            consumer.getBean(ReactiveRedisLocks.class).withLock("probe", lock -> Mono.delay(WORK)).repeat()
-                    .subscribe(null, refused -> draining.tryEmitEmpty());
+        try (var consumer = consumer(listener, (id, message) ->
+                begun.complete(null) ? pause.then(apply(id, message)) : apply(id, message))) {
+            ReactiveRedisLocks locks = consumer.getBean(ReactiveRedisLocks.class);
+            assertThat(begun).succeedsWithin(PATIENCE);
+            switch (event) {
+                case FAILED_WORK -> end.tryEmitError(new ArithmeticException());
+                case BROKEN_CONNECTION -> {
+                    consumer.getBean(CachingConnectionFactory.class).resetConnection();
+                    await().atMost(PATIENCE).until(() -> messagesIn(QUEUE) == 3);
+                    end.tryEmitEmpty();
+                }
+                case HANGING_STEP, SHUTDOWN_THAT_RUNS_OUT -> { }
+                // The work outlasts its container, and ends once the drain refuses new calls.
+                case SHUTDOWN -> locks.withLock("probe", lock -> Mono.delay(WORK)).repeat()
+                        .subscribe(null, refused -> end.tryEmitEmpty());
+                case LOSS -> locks.query(KEY).flatMap(owner -> locks.release(KEY, owner)).block(PATIENCE);
+            }
+            if (!shutsDown) {
+                awaitTheLastMessageAndAFreeLock(consumer);
+            }
+        }
+        if (shutsDown) {
+            assertThat(log).as("an interrupted listener would reject its message").doesNotContain("unresponsive");
+            assertThat(applied).isEqualTo(event == Event.SHUTDOWN ? List.of(0) : List.of());
+            try (var next = consumer(listener, this::apply)) {
+                awaitTheLastMessageAndAFreeLock(next);
+            }
         }
 
-        assertThat(applied).containsExactly(0);
+        boolean failed = event == Event.FAILED_WORK;
+        assertThat(applied.stream().distinct()).isEqualTo(failed ? List.of(1, 2) : List.of(0, 1, 2));
+        assertThat(cancelled.get())
+                .isEqualTo(event == Event.HANGING_STEP || event == Event.SHUTDOWN_THAT_RUNS_OUT || event == Event.LOSS);
+        await().atMost(PATIENCE).until(() -> messagesIn(QUEUE) == 0 && messagesIn(DEAD_LETTERS) == (failed ? 1 : 0));
+    }
+
+    private void awaitTheLastMessageAndAFreeLock(ConfigurableApplicationContext consumer) {
+        ReactiveRedisLocks locks = consumer.getBean(ReactiveRedisLocks.class);
+        await().atMost(Duration.ofSeconds(45)) // less than the default hold of an hour lasts when it is sped up
+                .until(() -> applied.contains(2) && locks.query(KEY).block() == null);
+    }
+
+    /** Shortens the maximum hold that the recipe asks for. */
+    private ReactiveRedisLocks hurried(ReactiveRedisLocks locks) {
+        Class<?>[] types = {ReactiveRedisLocks.class};
+        UnaryOperator<Object> shorten = argument -> argument instanceof LockOptions options
+                ? options.autoRenew(options.aroundWork().maxHold().orElseThrow().dividedBy(holdSpeedUp)) : argument;
+        return (ReactiveRedisLocks) Proxy.newProxyInstance(types[0].getClassLoader(), types, (proxy, method, given) ->
+                method.invoke(locks, given == null ? null : Arrays.stream(given).map(shorten).toArray()));
+    }
+
+    private <T> void registerListener(GenericApplicationContext context, Class<T> type, AccountEvents.Accounts work) {
+        context.registerBean(type, () -> {
+            ReactiveRedisLocks locks = hurried(context.getBean(ReactiveRedisLocks.class));
+            LockWaiter waiter = context.getBean(LockWaiter.class);
+            return type.cast(type == AccountEvents.class ? new AccountEvents(locks, waiter, work)
+                    : new BlockingAccountEvents(locks, waiter, work));
+        });
     }
 
     private Mono<Void> apply(String accountId, String event) {
@@ -162,12 +239,13 @@ class AccountEventsTest {
                 attemptFailed.tryEmitEmpty();
             }
         };
-        return new SpringApplicationBuilder(Shop.class, listener, LockWaiter.class)
+        return new SpringApplicationBuilder(Shop.class, LockWaiter.class, ContainerSettings.class)
                 .initializers(context -> context.getBeanFactory().registerSingleton("failures", failures))
-                .initializers(context -> context.getBeanFactory().registerSingleton("accounts", accounts))
+                .initializers((GenericApplicationContext context) -> registerListener(context, listener, accounts))
                 .properties("spring.main.banner-mode=off", "spring.data.redis.port=" + redisPort,
-                        "redislock.key-prefix=lock:", "redislock.drain-timeout=1m",
+                        "redislock.key-prefix=lock:", "redislock.drain-timeout=" + drainTimeout,
                         "spring.rabbitmq.host=127.0.0.1", "spring.rabbitmq.port=" + broker.port(),
+                        "logging.level.org.springframework.amqp.rabbit.listener.SimpleMessageListenerContainer=info",
                         // An application may have these already, so the recipe's settings must override them.
                         "spring.rabbitmq.listener.simple.retry.enabled=true",
                         "spring.rabbitmq.listener.simple.retry.initial-interval=100ms")

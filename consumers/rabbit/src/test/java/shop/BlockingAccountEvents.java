@@ -6,9 +6,6 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import java.time.Duration;
 import org.springframework.amqp.ImmediateRequeueAmqpException;
 import org.springframework.amqp.rabbit.annotation.RabbitListener;
-import org.springframework.amqp.rabbit.config.ContainerCustomizer;
-import org.springframework.amqp.rabbit.listener.SimpleMessageListenerContainer;
-import org.springframework.context.annotation.Bean;
 import org.springframework.messaging.handler.annotation.Header;
 
 /** The recipe for work that blocks. */
@@ -23,11 +20,4 @@ record BlockingAccountEvents(ReactiveRedisLocks locks, LockWaiter waiter, Accoun
             throw new ImmediateRequeueAmqpException(failure);
         }
     }
-
-    // snippet: rabbit-no-interrupt
-    @Bean
-    static ContainerCustomizer<SimpleMessageListenerContainer> letWorkFinish() {
-        return container -> container.setForceCloseChannel(false);
-    }
-    // end
 }

@@ -19,7 +19,8 @@ record LockWaiter(ReactiveRedisLocks locks, ConfigurableApplicationContext conte
 
     void run(Duration maxWait, Consumer<LockOptions> oneLockCall) {
         var deadline = Instant.now().plus(maxWait);
-        var options = locks.defaults().name("messages").waitAtMost(Duration.ofSeconds(2)).finishOnCancel();
+        var options = locks.defaults().name("messages").waitAtMost(Duration.ofSeconds(2)).finishOnCancel()
+                .autoRenew(Duration.ofMinutes(2));
         while (true) {
             try {
                 oneLockCall.accept(options);
