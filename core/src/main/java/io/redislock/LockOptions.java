@@ -203,8 +203,8 @@ public final class LockOptions {
     }
 
     /**
-     * Never renews the lease, not even around work, which is then cancelled when the expiry is over. Use it for a
-     * handle that is meant to expire, as for a cooldown.
+     * Never renews the lease, not even around work, which is then cancelled when the expiry is over. A lease that
+     * runs out counts as lost, so use {@code take} for a lock that is meant to expire, such as a cooldown.
      *
      * @return a changed copy
      */
@@ -507,7 +507,7 @@ public final class LockOptions {
 
     @Override
     public String toString() {
-        return "LockOptions[name=" + name() + ", expiry=" + expiry()
+        return "LockOptions[name=" + name() + ", expiry=" + expiry() + (values.namedExpiry == null ? "" : " (named)")
                 + ", maxRetries=" + (maxRetries() == Long.MAX_VALUE ? "unbounded" : maxRetries())
                 + ", retryDelay=" + retryDelay() + ", maxRetryDelay=" + maxRetryDelay() + ", jitter=" + jitter()
                 + ", waitAtMost=" + waitAtMost().map(Duration::toString).orElse("none")

@@ -171,7 +171,7 @@ class LockOptionsTest {
                 + "maxHold=PT1H around work, holdAtLeast=PT0S, fenced=false]");
         assertThat(DEFAULTS.expiry(Duration.ofSeconds(1)).waitAtMost(Duration.ofMinutes(1))
                 .autoRenew(Duration.ofHours(1)).fenced())
-                .hasToString("LockOptions[name=lock, expiry=PT1S, maxRetries=unbounded, retryDelay=PT0.2S, "
+                .hasToString("LockOptions[name=lock, expiry=PT1S (named), maxRetries=unbounded, retryDelay=PT0.2S, "
                         + "maxRetryDelay=PT2S, jitter=0.5, waitAtMost=PT1M, commandTimeout=PT1S, maxHold=PT1H, "
                         + "holdAtLeast=PT0S, fenced=true]");
     }
