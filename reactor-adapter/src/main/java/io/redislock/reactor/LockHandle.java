@@ -42,6 +42,12 @@ final class LockHandle implements RedisLock, KeepableLock {
     /** The handle that acquired the lease, which is renewed only while that one is reachable. */
     private final LockHandle first;
     private final LockOptions options;
+    /** The lease may refer to it only weakly. */
+    private final Context context;
+    /** The call that has acquired the lease, or an owner's later call, which counts as acquiring it. */
+    private volatile ReentrantHolders.Holder acquirer;
+    /** Whether it has joined as a reader after that call's end. A chain of such readers would starve writers. */
+    private volatile boolean lateReader;
     /** Is set once at most. */
     private volatile @Nullable CallTerms terms;
     private volatile @Nullable Disposable afterRelease;
@@ -57,6 +63,8 @@ final class LockHandle implements RedisLock, KeepableLock {
         this.holder = holder;
         this.first = first == null ? this : first;
         this.options = own;
+        this.context = first == null ? held.passContextToHandle() : first.context;
+        this.acquirer = holder;
     }
 
     RedisLock asJobOfLeader() {
@@ -127,8 +135,9 @@ final class LockHandle implements RedisLock, KeepableLock {
 
     @Override
     public @Nullable UndecoratedGrantedLock joinAsReader(LockOptions call, ContextView acquisition) {
-        LockHandle handle = join(turn -> true, options, acquisition);
+        LockHandle handle = lateReader ? null : join(turn -> true, options, acquisition);
         if (handle != null) {
+            handle.lateReader = !acquirer.isOpen();
             handle.terms = CallTerms.startForReader(held, call, options.maxHold().orElseThrow(), acquisition);
             handle.holder.recordJoin(handle, true);
         }
@@ -141,6 +150,7 @@ final class LockHandle implements RedisLock, KeepableLock {
             return null;
         }
         LockHandle handle = new LockHandle(held, joined, first, own);
+        handle.acquirer = acquirer;
         joined.recordJoin(handle, holder.isInJoinedReader());
         for (Turn turn : turns) {
             if (shared.test(turn) && turn.tryShare()) {
@@ -177,6 +187,7 @@ final class LockHandle implements RedisLock, KeepableLock {
         if (handle == null) {
             return Mono.empty();
         }
+        handle.acquirer = handle.holder;
         handle.terms = new CallTerms(held, own, acquisition);
         first.takeOverLimitsOfLease();
         if (held.renewForOwner(first, own.expiry())) {

@@ -81,7 +81,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         }
         var check = new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options);
         if (options.permits().isPresent()) {
-            waiter.addWaitingCallback(() -> check.warnIfEnclosingWorkHoldsPermit(enclosing));
+            waiter.addWaitingCallback(() -> check.warnIfPermitIsHeldBy(enclosing, leaseServices.nestedPermitWarning));
         }
         RedisLock joined = check.joinEnclosingLease(enclosing, context);
         Mono<RedisLock> lock = joined == null ? acquireOrJoinOwner(ownLease, multiKeyPart, context, subscriber)

@@ -19,6 +19,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -29,6 +30,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -132,6 +134,14 @@ class BareHandleRenewalTest {
         LockOptions given = LockOptions.defaults().expiry(HOUR);
 
         assertThat(virtual.locksWith(given).defaults()).isEqualTo(given).hasSameHashCodeAs(given);
+    }
+
+    @Test
+    void textTellsANamedExpiryFromThatOfTheDefaults() {
+        LockOptions given = LockOptions.defaults().expiry(HOUR);
+
+        assertThat(given.noWait().toString()).contains("expiry=PT1H (named), ");
+        assertThat(virtual.locksWith(given).defaults().noWait().toString()).contains("expiry=PT1H, ");
     }
 
     @Test
@@ -245,13 +255,36 @@ class BareHandleRenewalTest {
         virtual.pass(Duration.ofSeconds(19));
         assertThat(locks.holds()).hasSize(3);
         assertThat(log.with("WARN")).satisfiesExactly(
-                first -> assertThat(first).contains("garbage collected", "no longer renewed"),
+                first -> assertThat(first).contains("garbage collected", "no longer renewed", "take()"),
                 rest -> assertThat(rest).contains("2 more"));
         virtual.pass(Duration.ofSeconds(12));
 
         assertThat(virtual.store.prolongations()).isEqualTo(renewals);
         assertThat(virtual.store.releases()).isZero();
         assertThat(Stream.of("key0", "key1", "key2")).allMatch(key -> locks.take(key, "rival", EXPIRY).block());
+    }
+
+    @Test
+    void contextThatLeadsToAForgottenHandleDoesNotKeepItRenewed() {
+        List<WeakReference<RedisLock>> forgotten = IntStream.range(0, 100).mapToObj(index -> {
+            List<RedisLock> attributes = new ArrayList<>();
+            return new WeakReference<>(locks.acquire("key" + index).doOnNext(attributes::add)
+                    .contextWrite(Context.of("attributes", attributes)).block());
+        }).toList();
+        RedisLock fixed = locks.acquire("fixed", locks.defaults().noRenewal()).block();
+        Await.until("the handles are collected", () -> {
+            System.gc();
+            return forgotten.stream().allMatch(handle -> handle.refersTo(null));
+        });
+
+        virtual.pass(Duration.ofSeconds(45));
+
+        assertThat(locks.holds()).isEmpty();
+        assertThat(fixed.loss()).hasValue(LockLoss.EXPIRED);
+        assertThat(log.with("WARN")).filteredOn(line -> line.contains("EXPIRED")).satisfiesExactlyInAnyOrder(
+                first -> assertThat(first).contains("\"key", "garbage collected").doesNotContain("more"),
+                rest -> assertThat(rest).contains("99 more"),
+                other -> assertThat(other).contains("\"fixed\"", "not renewed"));
     }
 
     @ParameterizedTest

@@ -10,7 +10,9 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -198,6 +200,55 @@ class NestedSharedLocksTest {
             virtual.pass(Duration.ofSeconds(3));
             assertThat(waiting).isCompletedWithValue(false);
         }
+    }
+
+    @Test
+    void manyInnerPermitsThatWaitAreWarnedOfTogether() {
+        try (LoggedLines log = new LoggedLines()) {
+            List<CompletableFuture<String>> calls = IntStream.range(0, 200).mapToObj(call -> {
+                Mono<String> inner = locks.withLock("k" + call, PERMIT, second -> Mono.just("done"));
+                locks.withLock("k" + call, PERMIT, other -> Mono.delay(Duration.ofSeconds(1))).subscribe();
+                return locks.withLock("k" + call, PERMIT, first -> inner).toFuture();
+            }).toList();
+            virtual.pass(Duration.ofSeconds(11));
+
+            assertThat(calls).allSatisfy(call -> assertThat(call).isCompletedWithValue("done"));
+            assertThat(log.with("WARN")).satisfiesExactly(
+                    first -> assertThat(first).contains("for itself", "reentrant()"),
+                    rest -> assertThat(rest).contains("199 more"));
+        }
+    }
+
+    @Test
+    void chainOfJobsThatStartTheirSuccessorsLetsAWriterIn() {
+        AtomicInteger runs = new AtomicInteger();
+        chainOfJobs(runs).subscribe();
+
+        var write = locks.withLock("k", lock -> Mono.just(runs.get())).toFuture();
+        virtual.pass(Duration.ofSeconds(9));
+
+        assertThat(write).isCompletedWithValue(3);
+        assertThat(runs).hasValueGreaterThan(50);
+    }
+
+    @Test
+    void readsInsideAJobThatHasJoinedInTimeDoNotWaitBehindAWriter() {
+        Mono<String> lastRead = locks.withLock("k", READ.reentrant(), last -> Mono.just("read"));
+        Mono<String> lateRead = Mono.delay(Duration.ofSeconds(1)).then(locks.withLock("k", READ, late -> lastRead));
+        CompletableFuture<String> read = new CompletableFuture<>();
+        locks.withLock("k", READ, outer -> start(locks.withLock("k", READ,
+                job -> locks.withLock("k", READ, inner -> lateRead)).doOnNext(read::complete))).subscribe();
+
+        var write = locks.withLock("k", lock -> Mono.just("written")).toFuture();
+        virtual.pass(Duration.ofSeconds(2));
+
+        assertThat(read).isCompletedWithValue("read");
+        assertThat(write).isCompleted();
+    }
+
+    private Mono<Void> chainOfJobs(AtomicInteger runs) {
+        return locks.withLock("k", READ, job -> Mono.delay(Duration.ofMillis(100))
+                .then(Mono.defer(() -> runs.incrementAndGet() < 100 ? start(chainOfJobs(runs)) : Mono.empty())));
     }
 
     private void startAtEndOfLongRead(Mono<?> job) {

@@ -9,6 +9,7 @@ import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.time.AggregatedWarning;
 import io.redislock.reactor.internal.work.EnclosingLocks;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
@@ -112,11 +113,10 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
     }
 
     /** Call this when the call has found its semaphore full. With one permit, it has been warned already. */
-    public void warnIfEnclosingWorkHoldsPermit(EnclosingLocks enclosing) {
+    public void warnIfPermitIsHeldBy(EnclosingLocks enclosing, AggregatedWarning warning) {
         if (key.sharing().maxHolders() > 1 && enclosing.findGrantsForKey(key).stream()
                 .anyMatch(grant -> grant.issuer() == issuer && grant.isAcquired())) {
-            LOCK_LOG.warn("A call for the lock {} may wait for itself: all permits are taken, and the enclosing work "
-                    + "holds one. Set reentrant() on the inner call to share that permit", WireText.shown(key.name()));
+            warning.warnOrCountForSummary(key.name());
         }
     }
 

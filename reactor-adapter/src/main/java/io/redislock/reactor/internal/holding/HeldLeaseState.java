@@ -10,6 +10,8 @@ import io.redislock.internal.protocol.SharingMode;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.store.OwnedKey;
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.work.ReactorUsingWhen;
+import java.lang.ref.WeakReference;
 import java.time.Duration;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
@@ -37,7 +39,8 @@ public abstract class HeldLeaseState {
     private final long fencingToken;
     private final ReentrantHolders holders;
     private long startNanos;
-    private volatile ContextView context = Context.empty();
+    /** A {@code ContextView}, or a weak reference to one. */
+    private volatile Object context = Context.empty();
     @GuardedBy("this")
     private boolean awaitingReplicas;
     private volatile boolean revoked;
@@ -63,7 +66,21 @@ public abstract class HeldLeaseState {
 
     /** Returns the acquiring subscriber's context, which background commands such as renewals use. */
     Context context() {
-        return Context.of(context);
+        Object known = context;
+        Object found = known instanceof WeakReference<?> weak ? weak.get() : known;
+        return found == null ? Context.empty() : Context.of((ContextView) found);
+    }
+
+    /**
+     * Returns the context, for the handle to keep. It can lead to that handle, as a request's does, so the lease of a
+     * bare one must not keep it reachable. Once it is collected, an empty context shows the same {@link BareRenewal}.
+     */
+    public Context passContextToHandle() {
+        Context passed = context();
+        if (BareRenewal.appliesTo(options(), passed) && ReactorUsingWhen.of(passed) == null) {
+            context = new WeakReference<>(passed);
+        }
+        return passed;
     }
 
     public TimeSource clock() {

@@ -48,6 +48,8 @@ public final class LeaseServices {
     final HolderNoteWriter holderNotes;
     final AggregatedWarning unconfirmedReleaseWarning;
     final AggregatedWarning droppedHandleWarning;
+    final AggregatedWarning droppedHandleExpiryWarning;
+    public final AggregatedWarning nestedPermitWarning;
     private final FailoverReleaseReplay replay;
     private final CacheEvictionLoadLockDeleter evictor;
 
@@ -77,8 +79,15 @@ public final class LeaseServices {
                 "The releases of {} more locks were not confirmed in time, the last being {}");
         this.droppedHandleWarning = new AggregatedWarning(clock,
                 "The handle of the lock {} was garbage collected without a release, so its lease is no longer renewed. "
-                        + "Use withLock, or set noRenewal() if the lock is meant to expire",
+                        + "Use withLock, or take() if the lock is meant to expire or to pass to another process",
                 "The handles of {} more locks were garbage collected without a release, the last being {}");
+        this.droppedHandleExpiryWarning = new AggregatedWarning(clock,
+                "The lock {} was lost: EXPIRED, because its handle was garbage collected",
+                "{} more locks were lost: EXPIRED, because their handles were garbage collected, the last being {}");
+        this.nestedPermitWarning = new AggregatedWarning(clock,
+                "A call for the lock {} may wait for itself: all permits are taken, and the enclosing work holds one. "
+                        + "Set reentrant() on the inner call to share that permit",
+                "{} more calls have waited for a permit while their enclosing work held one, the last for the lock {}");
     }
 
     public List<OwnerToken> newOwnerTokens(int count) {
@@ -136,7 +145,7 @@ public final class LeaseServices {
         expiryDeadlines.close();
         replay.close();
         releaseSender.flushUnreleasedLockWarnings();
-        unconfirmedReleaseWarning.logSummaryAndStopTimer();
-        droppedHandleWarning.logSummaryAndStopTimer();
+        Stream.of(unconfirmedReleaseWarning, droppedHandleWarning, droppedHandleExpiryWarning, nestedPermitWarning)
+                .forEach(AggregatedWarning::logSummaryAndStopTimer);
     }
 }

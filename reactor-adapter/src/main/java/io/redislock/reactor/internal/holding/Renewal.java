@@ -33,6 +33,7 @@ final class Renewal extends Deadline {
     private volatile boolean implied;
     private volatile Duration expiry;
     private volatile boolean stopped;
+    volatile boolean foundHandleDropped;
 
     /** @param implied whether the lease is renewed only as a {@link BareRenewal}, or for Reactor's {@code usingWhen} */
     Renewal(HeldLease held, Object handle, boolean implied) {
@@ -130,6 +131,7 @@ final class Renewal extends Deadline {
 
     private void onHandleDropped() {
         if (held.holders().mayWorkOutliveHandle(held.isRenewedAsBare())) {
+            foundHandleDropped = true;
             held.leases().droppedHandleWarning.warnOrCountForSummary(held.key());
         } else {
             LOCK_LOG.warn("The lock {} was dropped without a release after {} ms and is released now: "

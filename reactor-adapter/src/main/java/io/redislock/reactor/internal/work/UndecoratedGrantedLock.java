@@ -47,6 +47,6 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
     /** Returns a separate handle on this lease for a reentrant call, or {@code null} if this lock has been released. */
     @Nullable UndecoratedGrantedLock join(ContextView acquisition);
 
-    /** As {@link #join}, for a read lock that has not asked to join, and so keeps a maximum hold of its own. */
+    /** As {@link #join}, for a reader that has not asked to join. It keeps its own maximum hold, and can be denied. */
     @Nullable UndecoratedGrantedLock joinAsReader(LockOptions call, ContextView acquisition);
 }

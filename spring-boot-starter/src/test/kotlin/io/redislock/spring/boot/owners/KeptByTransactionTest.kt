@@ -87,6 +87,14 @@ internal class KeptByTransactionTest {
     }
 
     @Test
+    fun readsInsideALaterReadOfATransactionJoinItAsIfItHadAcquiredTheLock() = LedgerApplication.run {
+        fun read(depth: Int): Mono<Int> =
+            locks.withLock(KEY, locks.defaults().readLock()) { if (depth == 1) held() else read(depth - 1) }
+
+        assertThat(required.mono(read(1).then(read(4))).block(Await.PATIENCE)!!).isEqualTo(1)
+    }
+
+    @Test
     fun joinedCallsAddNoChecksToTheCommit() = LedgerApplication.run {
         val callbacks = TransactionSynchronizationManager.forCurrentTransaction().map { it.synchronizations.size }
         val joined = Flux.range(0, 100).concatMap { required.mono(Mono.just(it)) }
