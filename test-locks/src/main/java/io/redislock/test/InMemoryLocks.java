@@ -169,7 +169,7 @@ public final class InMemoryLocks extends ForwardingLocks {
     /**
      * Makes Redis reachable and deletes all its keys, for a bean that several tests share. Locks that are still held
      * are lost, as {@link io.redislock.LockLoss#DELETED}, and callers that still wait get theirs. A {@code @Leader}
-     * method keeps its lock and those of its work.
+     * method keeps its own lock, the locks of its running work, and its renewed handles.
      */
     public void reset() {
         store.flush();

@@ -12,6 +12,7 @@ import io.redislock.reactor.internal.store.InspectionStore;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.EnclosingLeader;
 import java.time.Duration;
 import java.util.HashMap;
@@ -20,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -36,7 +38,7 @@ public class InMemoryLockStore implements LockStore {
 
     protected final InMemoryRedisSession session;
     private final Map<String, InMemoryRedisSession.Entry> entries = new HashMap<>();
-    private final Set<String> ownersOfLeaders = new HashSet<>();
+    private final Set<String> ownersOfLeaders = ConcurrentHashMap.newKeySet();
     private volatile boolean closed;
     private volatile boolean unreachable;
     private final Set<String> watched = new HashSet<>();
@@ -79,10 +81,19 @@ public class InMemoryLockStore implements LockStore {
         push(key);
     }
 
-    /** Deletes all keys but the leases of {@code @Leader} methods and their work, and reports nothing. */
-    public synchronized void flush() {
-        entries.values().removeIf(entry -> entry.shared() == null ? !ownersOfLeaders.contains(entry.value())
-                : !entry.shared().retainLeases(ownersOfLeaders));
+    /** Deletes all keys but the leases that {@code @Leader} methods still use, and reports nothing. */
+    public void flush() {
+        if (watcher instanceof LockTable engine) {
+            engine.inspect(lease -> {
+                if (lease.isBareAndFixed()) {
+                    ownersOfLeaders.remove(lease.ownedKey().value());
+                }
+            }, (first, callers) -> { });
+        }
+        synchronized (this) {
+            entries.values().removeIf(entry -> entry.shared() == null ? !ownersOfLeaders.contains(entry.value())
+                    : !entry.shared().retainLeases(ownersOfLeaders));
+        }
     }
 
     /** Begins or ends to tell the watcher what foreign clients do. Before that it does not. */
@@ -169,7 +180,10 @@ public class InMemoryLockStore implements LockStore {
 
     @Override
     public Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
-        return answer(Command.EXTEND, timeout, () -> session.extend(key, value, expiry));
+        return answer(Command.EXTEND, timeout, () -> {
+            ownersOfLeaders.remove(value); // This is a release with a minimum hold. A holder extends by prolong().
+            return session.extend(key, value, expiry);
+        });
     }
 
     @Override

@@ -144,6 +144,38 @@ class LeaderTermsTest {
     }
 
     @Test
+    void resetDeletesTheHoldsAndFixedLeasesThatALeaderHasLeft() {
+        Duration minute = Duration.ofMinutes(1);
+        LockOptions defaults = locks.defaults();
+        List<RedisLock> renewed = new ArrayList<>();
+        Mono<?> leavingKeys = Mono.when(
+                locks.withLock("atLeast", defaults.holdAtLeast(minute), lock -> Mono.empty()),
+                locks.withLock("after", defaults.holdAfter(minute), lock -> Mono.empty()),
+                locks.withLock("permit", defaults.permits(2).holdAfter(minute), lock -> Mono.empty()),
+                locks.acquire("released", defaults.holdAfter(minute)).flatMap(RedisLock::release),
+                locks.acquire("named", defaults.expiry(minute)),
+                locks.acquire("fixed", defaults.noRenewal()));
+        Mono<?> holdingKeys = Mono.when(
+                locks.acquire("handle").doOnNext(renewed::add),
+                locks.acquire("autoRenew", defaults.expiry(minute).autoRenew(minute)).doOnNext(renewed::add),
+                locks.withLock("work", defaults.noRenewal().holdAfter(minute), lock -> Mono.never()),
+                RedisLock.usingWhen(locks.acquireOrFail("scoped", defaults.noRenewal()), lock -> Mono.never()),
+                Mono.usingWhen(locks.acquire("using", defaults.noRenewal()), lock -> Mono.never(), RedisLock::release));
+        run(() -> leavingKeys.then(holdingKeys), context -> {
+            List<String> left = List.of("atLeast", "after", "permit", "released", "named", "fixed");
+            assertThat(left).allMatch(key -> locks.query(key).block() != null);
+
+            locks.reset();
+
+            assertThat(left).allMatch(key -> locks.query(key).block() == null);
+            assertThat(List.of("relay", "handle", "autoRenew", "work", "scoped", "using"))
+                    .allMatch(key -> locks.query(key).block() != null);
+            assertThat(renewed).hasSize(2).allMatch(RedisLock::isAcquired);
+            assertThat(relay.cancels).hasValue(0);
+        });
+    }
+
+    @Test
     void termOutlastsTheDefaultRenewal() {
         run(Mono::never, context -> {
             advance(2 * 3600);
