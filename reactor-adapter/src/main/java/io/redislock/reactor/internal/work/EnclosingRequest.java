@@ -42,7 +42,7 @@ public interface EnclosingRequest {
     /** Returns {@code null} if tracked work may start now, and otherwise emits when a cancel has had time to arrive. */
     @Nullable Mono<Boolean> cancelInTransit();
 
-    /** Runs on the thread on which work has ended, which need not be the one that releases its lock. */
+    /** Runs before the release, on the thread on which work has ended. Another thread may release its lock. */
     void onWorkEnded();
 
     /**

@@ -22,12 +22,6 @@ public final class FinishingWork {
      */
     public static final Duration LATE_STATEMENT_MARGIN = Duration.ofMillis(50);
 
-    /**
-     * How long a transaction waits for a cancel to reach the work. {@code asFlow()} passes it on after a dispatch.
-     * The wait needs a limit, because a job that is never cancelled may be waiting for a row of that transaction.
-     */
-    public static final Duration CANCEL_IN_TRANSIT = Duration.ofSeconds(1);
-
     private final WorkScope scope;
     private final BooleanSupplier cancelled;
     private final AtomicBoolean reported = new AtomicBoolean();
@@ -51,7 +45,7 @@ public final class FinishingWork {
     }
 
     Mono<?> newCancelDeadline() {
-        return scope.time().delayThenLeaveTimerThread(CANCEL_IN_TRANSIT).cache();
+        return scope.time().delayThenLeaveTimerThread(Reprieve.CANCEL_IN_TRANSIT).cache();
     }
 
     /** Completes only if no cancel has arrived in time. */

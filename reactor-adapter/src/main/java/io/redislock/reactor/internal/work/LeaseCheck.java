@@ -103,7 +103,7 @@ public final class LeaseCheck {
     }
 
     private Mono<Void> limit(Mono<Void> wait) {
-        return wait.or(time.delayThenLeaveTimerThread(FinishingWork.CANCEL_IN_TRANSIT).then());
+        return wait.or(time.delayThenLeaveTimerThread(Reprieve.CANCEL_IN_TRANSIT).then());
     }
 
     /**

@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -22,14 +23,39 @@ import reactor.core.publisher.Mono;
 public record Reprieve(TimeSource time, Supplier<Duration> timeLeft, String overdue,
         @Nullable Mono<Boolean> cancelInTransit) {
 
+    /**
+     * How long a cancel may take to reach the work. {@code asFlow()} passes it on after a dispatch. A wait for it needs
+     * a limit, because a job that is never cancelled may be waiting for the waiter's rows or locks.
+     */
+    public static final Duration CANCEL_IN_TRANSIT = Duration.ofSeconds(1);
+
     public Reprieve(TimeSource time, Supplier<Duration> timeLeft, String overdue) {
         this(time, timeLeft, overdue, null);
     }
 
+    /**
+     * Delays the release of the locks around running work whose cancel may be in transit. An operator that is busy,
+     * such as {@code flatMap}, passes a cancel on after the enclosing work has ended, too late for a reprieve.
+     */
+    public static void keepEnclosingLocks(EnclosingWork work, Mono<Void> cancelReturned) {
+        EnclosingWork enclosing = work.outer();
+        if (enclosing != null) {
+            Disposable hold = enclosing.deferRelease();
+            cancelReturned.then(work.time().delayThenLeaveTimerThread(CANCEL_IN_TRANSIT)).then()
+                    .or(work.whenEnded()).subscribe(null, timerShutDown -> hold.dispose(), hold::dispose);
+        }
+    }
+
     /** The wait has a limit, because the work may be a clean-up on which the cancel blocks. */
-    public Reprieve missed(Mono<Void> cancelReturned, Duration limit) {
-        return new Reprieve(time, () -> Duration.ZERO, overdue,
-                cancelReturned.or(time.delayThenLeaveTimerThread(limit).then()).thenReturn(true));
+    public Reprieve missed(Mono<Void> cancelReturned) {
+        return new Reprieve(time, () -> Duration.ZERO, overdue, cancelReturned
+                .or(time.delayThenLeaveTimerThread(CANCEL_IN_TRANSIT).then()).thenReturn(true));
+    }
+
+    /** Work that gets its lock just after the stream around it was cancelled would be cut off a moment later. */
+    Reprieve missedIfEnded(@Nullable EnclosingWork enclosing) {
+        return enclosing != null && !enclosing.doesAnyWorkGoOn() && timeLeft.get().compareTo(Duration.ZERO) > 0
+                ? missed(Mono.never()) : this;
     }
 
     /**

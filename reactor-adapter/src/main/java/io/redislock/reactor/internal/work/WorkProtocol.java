@@ -114,14 +114,14 @@ public final class WorkProtocol {
                 CallContext.skipsIfBusy(caller), scope.expiryOptionOfLastLock(), scope.time(), scope);
         Reprieve found = leader != null ? leader.findReprieve(caller, work, scope.drainTimeout())
                 : Objects.requireNonNull(request).findReprieve(caller, work);
+        inRequest = request == null ? null : request.track(work);
         // Work with finishOnCancel has asked only for its transaction. A clean-up meets no cancel but its own.
-        reprieve = options.isFinishOnCancel() || scope.wasStartedByCleanUp() ? null : found;
-        Mono<Boolean> cancelInTransit = found == null ? null : found.cancelInTransit();
-        if (request == null) {
-            return cancelInTransit;
+        if (found != null && !options.isFinishOnCancel() && !scope.wasStartedByCleanUp()) {
+            found = found.missedIfEnded(scope.outer()); // If that work ends later, it finds this one tracked.
+            reprieve = found;
         }
-        inRequest = request.track(work);
-        return cancelInTransit == null ? request.cancelInTransit() : cancelInTransit;
+        Mono<Boolean> cancelInTransit = found == null ? null : found.cancelInTransit();
+        return cancelInTransit == null && request != null ? request.cancelInTransit() : cancelInTransit;
     }
 
     /**

@@ -3,7 +3,6 @@ package io.redislock.spring.boot.internal.leader;
 import io.redislock.reactor.internal.work.EnclosingLeader;
 import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.EnclosingWork;
-import io.redislock.reactor.internal.work.FinishingWork;
 import io.redislock.reactor.internal.work.Reprieve;
 import io.redislock.spring.boot.internal.transaction.ReprievedTransaction;
 import java.time.Duration;
@@ -11,15 +10,14 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
-import reactor.core.Disposable;
 import reactor.core.publisher.Sinks;
 import reactor.util.context.ContextView;
 
 /**
  * The stop of one candidacy, from which its locked work has the drain timeout to finish.
  *
- * <p>An operator that is busy, such as {@code flatMap}, passes the cancel on after the term has seen it return. So for
- * a moment longer, a cancel is still taken for the stop's, and running work keeps the locks around it.
+ * <p>The cancel can be in transit after the term has seen it return, so for a moment longer, any cancel is still taken
+ * for the stop's.
  */
 final class LeaderStop implements EnclosingLeader {
 
@@ -33,7 +31,7 @@ final class LeaderStop implements EnclosingLeader {
 
     void run(Runnable cancel) {
         begunAtNanos = System.nanoTime();
-        running.forEach(this::keepEnclosingLocksUntilCancelArrives);
+        running.forEach(work -> Reprieve.keepEnclosingLocks(work, cancelReturned.asMono()));
         try {
             cancel.run();
         } finally {
@@ -55,7 +53,7 @@ final class LeaderStop implements EnclosingLeader {
         running.add(scope);
         scope.whenEnded().subscribe(null, null, () -> running.remove(scope));
         if (hasBegun()) {
-            keepEnclosingLocksUntilCancelArrives(scope);
+            Reprieve.keepEnclosingLocks(scope, cancelReturned.asMono());
         }
         return ReprievedTransaction.passToTransaction(
                 new Reprieve(work.time(), () -> timeLeft(drainTimeout), OVERDUE), work, caller);
@@ -65,16 +63,7 @@ final class LeaderStop implements EnclosingLeader {
         Long begun = begunAtNanos;
         Long returned = returnedAtNanos;
         long now = System.nanoTime();
-        return begun == null || returned != null && now - returned > FinishingWork.CANCEL_IN_TRANSIT.toNanos()
+        return begun == null || returned != null && now - returned > Reprieve.CANCEL_IN_TRANSIT.toNanos()
                 ? Duration.ZERO : drainTimeout.minusNanos(now - begun);
-    }
-
-    private void keepEnclosingLocksUntilCancelArrives(EnclosingWork work) {
-        EnclosingWork enclosing = work.outer();
-        if (enclosing != null) {
-            Disposable hold = enclosing.deferRelease();
-            cancelReturned.asMono().then(work.time().delayThenLeaveTimerThread(FinishingWork.CANCEL_IN_TRANSIT)).then()
-                    .or(work.whenEnded()).subscribe(null, timerShutDown -> hold.dispose(), hold::dispose);
-        }
     }
 }

@@ -7,7 +7,6 @@ import io.redislock.reactor.internal.thread.ChainedSubscriber;
 import io.redislock.reactor.internal.work.EnclosingLeader;
 import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.EnclosingWork;
-import io.redislock.reactor.internal.work.FinishingWork;
 import io.redislock.reactor.internal.work.Reprieve;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.transaction.kept.CommitCheck;
@@ -92,7 +91,7 @@ public final class ReprievedTransaction<T> extends ChainedSubscriber<T> implemen
         reprieve = ofWork;
         lastFinishing = work;
         return cancelReturned == null || ofWork.timeLeft().get().isZero() ? null
-                : ofWork.missed(cancelReturned.asMono(), FinishingWork.CANCEL_IN_TRANSIT);
+                : ofWork.missed(cancelReturned.asMono());
     }
 
     @Override

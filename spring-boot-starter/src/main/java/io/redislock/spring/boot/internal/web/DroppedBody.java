@@ -3,6 +3,9 @@ package io.redislock.spring.boot.internal.web;
 import io.redislock.reactor.internal.work.SubscriberChain;
 import io.redislock.spring.boot.internal.HiddenFields;
 import java.lang.reflect.Field;
+import java.util.Objects;
+import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
@@ -12,12 +15,13 @@ import org.springframework.http.server.reactive.ServerHttpResponse;
 import org.springframework.http.server.reactive.ServerHttpResponseDecorator;
 import org.springframework.util.ReflectionUtils;
 import reactor.core.CoreSubscriber;
+import reactor.core.Scannable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 
 /**
- * A commit action that finds a streamed response body which the server has not subscribed to.
+ * A commit action that finds a streamed response body which the server has not subscribed to, or not read to its end.
  *
  * <p>Spring takes a stream's first element before it hands the stream to the server. If the connection has just closed,
  * or another commit action fails, the server never subscribes. Spring before 7.1 then does not cancel the stream, so a
@@ -40,7 +44,7 @@ final class DroppedBody extends Mono<Void> {
 
     /** Call this once the request has ended or been cancelled. */
     void cancelIfUnread(ServerHttpResponse response) {
-        if (findUnread() instanceof Subscription body) {
+        if (findStream(Objects::isNull) instanceof Subscription body) {
             try {
                 ServerHttpResponseDecorator.getNativeResponse(response);
             } catch (IllegalStateException | IllegalArgumentException noServer) {
@@ -55,14 +59,22 @@ final class DroppedBody extends Mono<Void> {
      * and cancel the request before the server writes. Returns {@code null} unless the body is an unread stream.
      */
     @Nullable Mono<Void> prepareDrain() {
-        if (!(findUnread() instanceof Publisher<?> body)) {
+        if (!(findStream(Objects::isNull) instanceof Publisher<?> body)) {
             return null;
         }
         return Flux.from(body).concatMap(item -> item instanceof Publisher<?> flushed ? flushed : Mono.just(item))
                 .ofType(DataBuffer.class).doOnNext(DataBufferUtils::release).onErrorComplete().then();
     }
 
-    private @Nullable Object findUnread() {
+    /** Whether the body is a stream that has neither completed nor failed. Ask once the response is committed. */
+    boolean isUnfinishedStream() {
+        // The subscribers of hooks stand before the server's own, and report no state.
+        Function<Object, @Nullable Object> ended = link -> Scannable.from(link).scanUnsafe(Scannable.Attr.TERMINATED);
+        return findStream(reader -> reader == null || !Boolean.TRUE.equals(ended.apply(
+                SubscriberChain.DOWNSTREAM.walkUntil(reader, link -> ended.apply(link) != null)))) != null;
+    }
+
+    private @Nullable Object findStream(Predicate<@Nullable Object> withReader) {
         Object start = commit;
         Field body = HiddenFields.RESPONSE_BODY;
         Field reader = HiddenFields.RESPONSE_BODY_READER;
@@ -72,6 +84,6 @@ final class DroppedBody extends Mono<Void> {
         Class<?> writeType = body.getDeclaringClass();
         Object write = SubscriberChain.DOWNSTREAM.walkUntil(start, writeType::isInstance);
         Object found = writeType.isInstance(write) ? ReflectionUtils.getField(body, write) : null;
-        return found != null && ReflectionUtils.getField(reader, found) == null ? found : null;
+        return found != null && withReader.test(ReflectionUtils.getField(reader, found)) ? found : null;
     }
 }

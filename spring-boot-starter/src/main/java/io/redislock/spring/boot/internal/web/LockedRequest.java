@@ -7,7 +7,6 @@ import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.EnclosingWork;
-import io.redislock.reactor.internal.work.FinishingWork;
 import io.redislock.reactor.internal.work.Reprieve;
 import io.redislock.reactor.internal.work.WorkKind;
 import io.redislock.reactor.internal.work.WorkScope;
@@ -44,7 +43,6 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
     private volatile boolean begun;
     private volatile boolean hasLateBuffers;
     private volatile boolean writingFile;
-    private volatile boolean written;
     private volatile boolean delivered;
     private volatile boolean over;
     private volatile @Nullable Long bodyEndedAtNanos;
@@ -79,7 +77,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
         }
         work.onDisconnect(rule.mayWait(), () -> {
             cancel.run();
-            cleanUp().onErrorComplete().subscribe();
+            cleanUp(System.nanoTime()).onErrorComplete().subscribe();
         });
     }
 
@@ -104,7 +102,6 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
      * cancel the filters that wait for the release.
      */
     Mono<Void> afterWrite() {
-        written = outlastsClient && !rule.hasClientLeft(); // A write to a closed connection can complete too.
         bodyEndedAtNanos = System.nanoTime();
         delivered = outlastsClient && locks.keepsLease();
         return locks.release();
@@ -114,15 +111,15 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
      * Call this when the request has completed or failed. Subscribe to the result, which fails if a lock that the
      * response kept was lost.
      */
-    Mono<Void> end() {
+    Mono<Void> end(long atNanos) {
         work.onEnd();
-        return cleanUp();
+        return cleanUp(atNanos);
     }
 
-    private Mono<Void> cleanUp() {
+    private Mono<Void> cleanUp(long atNanos) {
         over = true;
         if (bodyEndedAtNanos == null) {
-            bodyEndedAtNanos = System.nanoTime();
+            bodyEndedAtNanos = atNanos;
         }
         if (calledLock.get()) {
             streamedBody.cancelIfUnread(response);
@@ -185,12 +182,14 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
 
     /**
      * Whether a cancel comes from a streamed body whose client has left. The body cancels its source by itself, often
-     * before the server cancels the request. A much later cancel is that of a filter or a job.
+     * before the server cancels the request. A much later cancel is that of a filter or a job. Once a response has
+     * ended, even the client of an open connection seems to have left.
      */
     private boolean isBodyCutOff() {
         Long ended = bodyEndedAtNanos;
-        return response.isCommitted() && !written && rule.mayWait() && rule.hasClientLeft()
-                && (ended == null || System.nanoTime() - ended < FinishingWork.CANCEL_IN_TRANSIT.toNanos());
+        return response.isCommitted() && rule.mayWait() && rule.hasClientLeft()
+                && (ended == null || System.nanoTime() - ended < Reprieve.CANCEL_IN_TRANSIT.toNanos())
+                && streamedBody.isUnfinishedStream();
     }
 
     /** The lock or transaction of a filter has nothing left to finish but that write. */
@@ -218,6 +217,9 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
 
     @Override
     public void onWorkEnded() {
+        if (outlastsClient && isBodyCutOff()) {
+            work.keepLocksAroundAwaitedWork(); // The work that has ended may be a stream of running items.
+        }
         if (loop != null) {
             loop.onWorkEnded();
         }

@@ -30,7 +30,7 @@ public final class RequestSubscriber implements CoreSubscriber<Void>, Subscripti
     /** Is present while a handler has the request. */
     volatile @Nullable ServerWebExchange handled;
     volatile @Nullable LockedRequest locked;
-    private volatile boolean ended;
+    private volatile @Nullable Long endedAtNanos;
     @GuardedBy("this")
     private boolean signalled;
 
@@ -70,8 +70,8 @@ public final class RequestSubscriber implements CoreSubscriber<Void>, Subscripti
                             : new RequestLoop(thread, loop, () -> ThreadExecutorMap.currentExecutor() != null),
                     this::abort);
             locked = known;
-            if (ended) {
-                known.end().subscribe(); // It has called no lock, so this only records the end.
+            if (endedAtNanos != null) {
+                known.end(endedAtNanos).subscribe(); // It has called no lock, so this only records the end.
             }
         }
         return known;
@@ -134,12 +134,13 @@ public final class RequestSubscriber implements CoreSubscriber<Void>, Subscripti
     }
 
     private void end(@Nullable Throwable failure) {
-        ended = true;
+        long now = System.nanoTime();
+        endedAtNanos = now;
         LockedRequest known = locked;
         if (known == null) {
             signal(failure);
         } else {
-            known.end().subscribe(null, loss -> signal(failure == null ? loss : failure), () -> signal(failure));
+            known.end(now).subscribe(null, loss -> signal(failure == null ? loss : failure), () -> signal(failure));
         }
     }
 

@@ -7,7 +7,7 @@ import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.EnclosingWork;
-import io.redislock.reactor.internal.work.FinishingWork;
+import io.redislock.reactor.internal.work.Reprieve;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -122,7 +122,7 @@ final class RequestWork {
         cancelIfDue();
         // An operator that is busy, such as flatMap, passes the cancel on later. The acquisition follows in flatMap()
         // because then() could drop the acquired lock when a cancellation races with it.
-        return left.settled.asMono().then(time.delayThenLeaveTimerThread(FinishingWork.CANCEL_IN_TRANSIT))
+        return left.settled.asMono().then(time.delayThenLeaveTimerThread(Reprieve.CANCEL_IN_TRANSIT))
                 .flatMap(tick -> acquisition);
     }
 
@@ -156,6 +156,16 @@ final class RequestWork {
         synchronized (this) {
             return left.cancel == null ? left.settled.asMono() : null;
         }
+    }
+
+    /** See {@link Reprieve#keepEnclosingLocks}. It applies once to each work. */
+    void keepLocksAroundAwaitedWork() {
+        List<Entry> fresh;
+        synchronized (this) {
+            fresh = running.stream().filter(entry -> entry.awaited && entry.nested && !entry.keepsLocks).toList();
+            fresh.forEach(entry -> entry.keepsLocks = true);
+        }
+        fresh.forEach(entry -> Reprieve.keepEnclosingLocks(Objects.requireNonNull(entry.work.scope()), Mono.empty()));
     }
 
     private void untrack(Entry entry) {
@@ -255,6 +265,7 @@ final class RequestWork {
         final EnclosingRequest.Work work;
         final boolean awaited;
         final boolean nested;
+        boolean keepsLocks;
 
         Entry(EnclosingRequest.Work work, boolean awaited) {
             this.work = work;

@@ -164,7 +164,7 @@ class RequestLoopTest {
 
     @Test
     void jobThatOutlivesItsRequestLeavesTheLoopAlone() {
-        request.end().subscribe();
+        request.end(System.nanoTime()).subscribe();
 
         handle(locked("order"));
 

@@ -162,7 +162,7 @@ class RequestWorkTest {
 
     private void leaveDuring(Publisher<?> handler) {
         Disposable running = Flux.from(handler).contextWrite(contextOf(request))
-                .subscribe(null, null, () -> request.end().subscribe());
+                .subscribe(null, null, () -> request.end(System.nanoTime()).subscribe());
         request.onDisconnect(() -> {
             cancelled = true;
             running.dispose();
