@@ -2,6 +2,7 @@ package io.redislock.spring.boot.transactions
 
 import io.redislock.testsupport.PostgresServer
 import java.util.UUID
+import java.util.concurrent.Executors
 import kotlin.random.Random
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
@@ -29,10 +30,11 @@ internal object GeneratedTests {
         }
     }
 
-    /** The check may block, and returns null if the seed has passed. */
-    fun findFailures(seeds: List<Long>, check: (Long) -> String?): List<String> = Flux.fromIterable(seeds)
-        .flatMap({ seed ->
-            Mono.defer { Mono.justOrEmpty<String>(check(seed)) }.subscribeOn(Schedulers.boundedElastic())
-        }, PROGRAMS_AT_ONCE)
-        .take(MAX_FAILURES).toIterable().toList()
+    /** The check may block, and returns null if the seed has passed. It leaves `boundedElastic()` to the programs. */
+    fun findFailures(seeds: List<Long>, atOnce: Int = PROGRAMS_AT_ONCE, check: (Long) -> String?): List<String> {
+        val threads = Schedulers.fromExecutorService(Executors.newCachedThreadPool())
+        return Flux.fromIterable(seeds)
+            .flatMap({ seed -> Mono.defer { Mono.justOrEmpty<String>(check(seed)) }.subscribeOn(threads) }, atOnce)
+            .take(MAX_FAILURES).doFinally { threads.dispose() }.toIterable().toList()
+    }
 }

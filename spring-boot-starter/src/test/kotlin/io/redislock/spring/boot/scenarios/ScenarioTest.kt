@@ -1,0 +1,43 @@
+package io.redislock.spring.boot.scenarios
+
+import io.redislock.spring.boot.support.FlushedLog
+import io.redislock.spring.boot.transactions.GeneratedTests
+import java.util.concurrent.TimeUnit
+import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Test
+import org.junit.jupiter.api.Timeout
+import org.junit.jupiter.api.extension.ExtendWith
+import org.springframework.boot.test.system.CapturedOutput
+import org.springframework.boot.test.system.OutputCaptureExtension
+
+/**
+ * Takes generated programs through an event each, on Reactor Netty and Redis, and compares the result with the guide's
+ * table. [ScenarioRun] has the rules, and [ModelException] the manual's exceptions. `CONTRIBUTING.md` shows how to run
+ * other seeds.
+ */
+@ExtendWith(OutputCaptureExtension::class)
+internal class ScenarioTest {
+    @Test
+    @Timeout(1, unit = TimeUnit.HOURS)
+    fun workEndsAsTheGuideSays(log: CapturedOutput) = ScenarioApplication().use { application ->
+        val (quiet, eventful) = GeneratedTests.chooseSeeds(FIXED_SCENARIOS).partition { Scenario.generate(it).isQuiet }
+        val loggedAtStartup = FlushedLog.read(log).length
+
+        val failures = findFailures(quiet, application).toMutableList()
+        failures += FlushedLog.read(log).drop(loggedAtStartup).lines().filter { " WARN " in it || " ERROR " in it }
+        failures += findFailures(eventful, application)
+
+        assertThat(failures).withFailMessage { failures.joinToString("\n", "Rules were broken:\n") }.isEmpty()
+    }
+
+    private fun findFailures(seeds: List<Long>, application: ScenarioApplication) =
+        GeneratedTests.findFailures(seeds, SCENARIOS_AT_ONCE) { seed ->
+            val scenario = Scenario.generate(seed)
+            runCatching { ScenarioRun(scenario, application).check() }.exceptionOrNull()?.let { "$it\nin $scenario" }
+        }
+
+    private companion object {
+        const val FIXED_SCENARIOS = 100
+        const val SCENARIOS_AT_ONCE = 32
+    }
+}
