@@ -14,7 +14,8 @@ import org.springframework.aot.hint.annotation.Reflective;
  * <pre>{@code
  * @Leader("relay")
  * Flux<Void> relay() {
- *     return checkpoint.load().flatMapMany(feed::changesAfter).concatMap(this::publishAndSaveCheckpoint);
+ *     return checkpoint.load().flatMapMany(feed::changesAfter).concatMap(change -> locks.withLock("relay",
+ *             locks.defaults().reentrant().finishOnCancel(), lock -> publishAndSaveCheckpoint(change)));
  * }
  * }</pre>
  *
