@@ -12,6 +12,7 @@ import io.redislock.spring.boot.Locked
 import io.redislock.spring.boot.support.FlushedLog
 import io.redislock.testsupport.Await
 import io.redislock.testsupport.RedisServer
+import java.io.IOException
 import java.time.Duration
 import java.util.UUID
 import java.util.concurrent.CompletableFuture
@@ -39,6 +40,7 @@ import org.springframework.boot.test.system.CapturedOutput
 import org.springframework.boot.test.system.OutputCaptureExtension
 import org.springframework.context.ConfigurableApplicationContext
 import org.springframework.context.Lifecycle
+import org.springframework.context.SmartLifecycle
 import org.springframework.context.annotation.Bean
 import org.springframework.r2dbc.connection.R2dbcTransactionManager
 import org.springframework.transaction.annotation.EnableTransactionManagement
@@ -121,6 +123,43 @@ internal class LeaderStopTest {
 
         assertThat(closed).succeedsWithin(Await.PATIENCE)
         assertThat(steps.groupingBy { it }.eachCount()).isEqualTo(mapOf("charge" to 8, "receipt" to 8))
+    }
+
+    /** Each of these would cancel the payment if the stop's own cancel were withheld, as a disconnect's is. */
+    @ParameterizedTest
+    @ValueSource(strings = ["source", "poller", "timeout"])
+    fun paymentFinishesAlthoughItsPipelineWouldFailDuringTheShutdown(cause: String) {
+        val sourceStopped = CompletableFuture<Unit>()
+        val due = CompletableFuture<Unit>()
+        val source = object : SmartLifecycle {
+            override fun start() = Unit
+
+            override fun isRunning() = !sourceStopped.isDone
+
+            override fun stop() = check(sourceStopped.completeExceptionally(IOException("stopped")))
+
+            override fun getPhase() = Int.MAX_VALUE - 1
+        }
+        val pipeline = {
+            when (cause) {
+                "source" -> Flux.just(Unit).concatWith(Mono.fromFuture(sourceStopped, true))
+                    .flatMap { pay("annotated", "1") }
+                "poller" -> Flux.interval(Duration.ofMillis(5)).onBackpressureDrop()
+                    .concatMap { locks.take("poll", "$it", MOMENT) }.then().mergeWith(pay("annotated", "1"))
+                else -> pay("annotated", "1").timeout(Mono.fromFuture(due, true)).flux()
+            }
+        }
+        lead(pipeline, onRedis.withBean(SmartLifecycle::class.java, Supplier { source })) {
+            val closed = beginClosing()
+            due.complete(Unit)
+            assertThat(sourceStopped).isDone()
+            assertThat(Await.within(MOMENT) { "cancel" in steps }).isFalse()
+
+            charged.complete(Unit)
+
+            assertThat(closed).succeedsWithin(Await.PATIENCE)
+            assertThat(steps).containsExactly("charge", "receipt")
+        }
     }
 
     @Test

@@ -1,6 +1,5 @@
 /**
- * Detects when a Kotlin coroutine has really ended, even after a cancel, so that the release of a lock and the rollback
- * of a transaction can wait for it. Read {@link CoroutineEndWatcher} first, which watches the coroutine's job.
+ * Detects when a Kotlin coroutine has really ended, even after a cancel. Read {@link CoroutineEndWatcher} first.
  * {@link SubscribedCoroutines} finds the job behind a {@code TransactionalOperator}. {@link LockedCoroutineRun}
  * ties a {@code @Locked} function to the coroutine that called it.
  *

@@ -16,8 +16,8 @@ import reactor.util.context.ContextView;
 /**
  * The stop of one candidacy, from which its locked work has the drain timeout to finish.
  *
- * <p>The cancel can be in transit after the term has seen it return, so for a moment longer, any cancel is still taken
- * for the stop's.
+ * <p>The cancel is never withheld, for the reasons in {@code docs/architecture.md}. It can be in transit after the
+ * term has seen it return, so for a moment longer, any cancel is still taken for the stop's.
  */
 final class LeaderStop implements EnclosingLeader {
 

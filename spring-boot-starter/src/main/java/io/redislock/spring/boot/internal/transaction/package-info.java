@@ -1,11 +1,10 @@
 /**
  * Makes sure that a reactive transaction has ended before the lock around it is released. Read
- * {@link GuardedTransaction} first: it turns a cancel into a rollback that can be awaited. {@link TransactionAdvisors}
- * and {@link LockHoldingTransactionInterceptor} put it around Spring's transaction advice, and
- * {@link LockHoldingTransactionalOperator} around an operator. For the opposite nesting, see the package {@code kept}.
+ * {@link GuardedTransaction} first. {@link TransactionAdvisors} and {@link LockHoldingTransactionInterceptor} put it
+ * around Spring's transaction advice, and {@link LockHoldingTransactionalOperator} around an operator. For the opposite
+ * nesting, see the package {@code kept}.
  *
- * <p>The <i>body</i> is the transactional method or callback itself, without the begin, commit or rollback around it. A
- * cancelled or failed body has <i>stopped</i> once {@code subscribe()} on its publisher has returned, and its
+ * <p>A cancelled or failed body has <i>stopped</i> once {@code subscribe()} on its publisher has returned, and its
  * coroutines and finishing work have ended. The return matters because its synchronous code runs inside that call. A
  * <i>blocking</i> transaction is bound to a thread, as with JDBC or JPA.
  *
