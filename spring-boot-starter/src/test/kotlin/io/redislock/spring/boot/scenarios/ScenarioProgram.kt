@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.scenarios
 
+import io.redislock.reactor.RedisLock
 import io.redislock.reactor.withLockAndAwait
 import io.redislock.spring.boot.transactions.ObservedDatabase
 import java.util.UUID
@@ -8,8 +9,10 @@ import java.util.concurrent.CopyOnWriteArrayList
 import java.util.concurrent.atomic.AtomicInteger
 import kotlinx.coroutines.reactor.awaitSingle
 import kotlinx.coroutines.reactor.mono
+import org.springframework.web.server.ServerWebExchange
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
+import reactor.util.context.ContextView
 
 /** The application's code for a scenario. Each attempt at an item writes a row, and then pauses until [proceed]. */
 internal class ScenarioProgram(private val scenario: Scenario, private val application: ScenarioApplication) {
@@ -54,8 +57,10 @@ internal class ScenarioProgram(private val scenario: Scenario, private val appli
         }.flux()
     }
 
-    private fun items(): Flux<String> = Flux.range(0, scenario.items.count).let {
-        if (scenario.items == Items.FLAT_MAP) it.flatMap(::timed, scenario.items.atOnce) else it.concatMap(::timed)
+    private fun items(): Flux<String> = when (scenario.items) {
+        Items.ONE -> timed(0).flux()
+        Items.CONCAT_MAP -> Flux.range(0, itemKeys.size).concatMap(::timed)
+        Items.FLAT_MAP -> Flux.range(0, itemKeys.size).flatMap(::timed, scenario.items.atOnce)
     }
 
     private fun timed(item: Int): Mono<String> = when (scenario.event) {
@@ -78,9 +83,13 @@ internal class ScenarioProgram(private val scenario: Scenario, private val appli
             Work.RELEASED_HANDLE -> application.locksOfHandles.acquireOrFail(key)
                 .flatMap { lock -> work.doFinally { lock.release().subscribe() } }
             Work.FORGOTTEN_HANDLE -> application.locksOfHandles.acquireOrFail(key)
-                .flatMap { lock -> work.map { lock.key() } }
+                .flatMap { lock -> Mono.deferContextual { work.doOnNext { _ -> leaveInExchange(lock, it) } } }
         }
         return if (scenario.transaction == Transaction.AROUND_LOCK) methods.inTransaction(locked) else locked
+    }
+
+    private fun leaveInExchange(lock: RedisLock, context: ContextView) {
+        context.getOrEmpty<ServerWebExchange>(ServerWebExchange::class.java).ifPresent { it.attributes["lock"] = lock }
     }
 
     private fun single(key: String, work: Mono<String>, transactional: Boolean = false): Mono<String> = when {

@@ -10,6 +10,7 @@ import java.util.concurrent.atomic.AtomicLong
 import java.util.concurrent.locks.LockSupport
 import kotlin.random.Random
 import org.springframework.context.ConfigurableApplicationContext
+import org.springframework.web.server.ServerWebExchange
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
 import reactor.core.scheduler.Schedulers
@@ -51,7 +52,9 @@ internal class ScenarioRun(private val scenario: Scenario, private val applicati
         val work = if (scenario.isJob) startingJob() else program.pipeline()
         if (scenario.site.isRequest) {
             val request = "${scenario.site} /${scenario.response.toString().lowercase()}"
-            application.visits.open(request, scenario.keepAlive) { work }.use {
+            application.visits.open(request, scenario.keepAlive) { exchange ->
+                work.contextWrite { it.put(ServerWebExchange::class.java, exchange) }
+            }.use {
                 visit = it
                 if (scenario.response == Response.STREAMED) it.awaitFirstItem()
                 run()

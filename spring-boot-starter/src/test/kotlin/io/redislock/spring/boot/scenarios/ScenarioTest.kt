@@ -20,7 +20,8 @@ internal class ScenarioTest {
     @Test
     @Timeout(1, unit = TimeUnit.HOURS)
     fun workEndsAsTheGuideSays(log: CapturedOutput) = ScenarioApplication().use { application ->
-        val (quiet, eventful) = GeneratedTests.chooseSeeds(FIXED_SCENARIOS).partition { Scenario.generate(it).isQuiet }
+        val seeds = GeneratedTests.chooseSeeds(FIXED_SCENARIOS) union setOf(TIMEOUT_OF_A_JOB_AFTER_ITS_RESPONSE)
+        val (quiet, eventful) = seeds.partition { Scenario.generate(it).isQuiet }
         val loggedAtStartup = FlushedLog.read(log).length
 
         val failures = findFailures(quiet, application).toMutableList()
@@ -38,6 +39,7 @@ internal class ScenarioTest {
 
     private companion object {
         const val FIXED_SCENARIOS = 100
+        const val TIMEOUT_OF_A_JOB_AFTER_ITS_RESPONSE = 289L
         const val SCENARIOS_AT_ONCE = 32
     }
 }
