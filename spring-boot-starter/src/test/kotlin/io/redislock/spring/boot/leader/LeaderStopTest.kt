@@ -144,8 +144,8 @@ internal class LeaderStopTest {
             when (cause) {
                 "source" -> Flux.just(Unit).concatWith(Mono.fromFuture(sourceStopped, true))
                     .flatMap { pay("annotated", "1") }
-                "poller" -> Flux.interval(Duration.ofMillis(5)).onBackpressureDrop()
-                    .concatMap { locks.take("poll", "$it", MOMENT) }.then().mergeWith(pay("annotated", "1"))
+                "poller" -> Flux.interval(Duration.ofMillis(5)).delaySubscription(Mono.fromFuture(due, true))
+                    .concatMap { methods.single("poll", Mono.empty()) }.mergeWith(pay("annotated", "1"))
                 else -> pay("annotated", "1").timeout(Mono.fromFuture(due, true)).flux()
             }
         }
