@@ -52,12 +52,6 @@ public record Reprieve(TimeSource time, Supplier<Duration> timeLeft, String over
                 .or(time.delayThenLeaveTimerThread(CANCEL_IN_TRANSIT).then()).thenReturn(true));
     }
 
-    /** Work that gets its lock just after the stream around it was cancelled would be cut off a moment later. */
-    Reprieve missedIfEnded(@Nullable EnclosingWork enclosing) {
-        return enclosing != null && !enclosing.doesAnyWorkGoOn() && timeLeft.get().compareTo(Duration.ZERO) > 0
-                ? missed(Mono.never()) : this;
-    }
-
     /**
      * Returns {@code null} if the cancel must stop the work. Otherwise the result emits if the work must stop after
      * all, because its time is over or an enclosing lock is lost.

@@ -117,11 +117,20 @@ public final class WorkProtocol {
         inRequest = request == null ? null : request.track(work);
         // Work with finishOnCancel has asked only for its transaction. A clean-up meets no cancel but its own.
         if (found != null && !options.isFinishOnCancel() && !scope.wasStartedByCleanUp()) {
-            found = found.missedIfEnded(scope.outer()); // If that work ends later, it finds this one tracked.
+            // If the enclosing work is cancelled only after this check, its end finds this work tracked.
+            found = isItemOfCancelledWork() ? found.missed(Mono.never()) : found;
             reprieve = found;
         }
         Mono<Boolean> cancelInTransit = found == null ? null : found.cancelInTransit();
         return cancelInTransit == null && request != null ? request.cancelInTransit() : cancelInTransit;
+    }
+
+    /** Such work would be cut off a moment after it began. A background job is no item, and gets no cancel. */
+    private boolean isItemOfCancelledWork() {
+        WorkScope outer = scope.outer();
+        Object subscriber = scope.subscriber();
+        return outer != null && outer.isCancelled() && subscriber != null && SubscriberChain.DOWNSTREAM
+                .walkUntil(subscriber, WorkSubscriber.class::isInstance) instanceof WorkSubscriber;
     }
 
     /**

@@ -1,6 +1,7 @@
 package io.redislock.spring.boot.web
 
 import io.redislock.reactor.ReactiveRedisLocks
+import io.redislock.reactor.internal.work.Reprieve
 import io.redislock.spring.boot.support.WebFluxApplication
 import io.redislock.testsupport.Await
 import java.time.Duration
@@ -120,6 +121,28 @@ internal open class CancelAfterResponseTest {
         assertThat(order.steps).isEmpty()
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = [false, true])
+    fun jobThatGetsItsLockJustAfterTheDisconnectBeginsAtOnce(startedByItem: Boolean) {
+        val order = Order()
+        val rival = checkNotNull(locks.acquire(order.id).block())
+        val waited = CompletableFuture<Duration>()
+        // The lease counts from its attempt, so what is left of it shows how long the work was held back.
+        val job = start(locks.withLock(order.id) { Mono.just(waited.complete(FRESH_LEASE - it.remaining())) })
+        val body = if (startedByItem) methods.single("${order.id}:item", job.then(order.pay())).flux() else job
+        visits.open("POST /streamed") { locks.withLockMany("${order.id}:all") { body.mergeWith(Flux.never()) } }.use {
+            it.awaitFirstItem()
+            Await.until("the job waits") { locks.inUse().waiting().any { call -> call.key() == order.id } }
+            it.leave()
+        }
+        order.proceed.complete(Unit)
+        Await.until("the stream has ended") { locks.holds().none { it.key() == "${order.id}:item" } }
+
+        rival.release().block()
+
+        assertThat(waited).succeedsWithin(Await.PATIENCE).matches { it < Reprieve.CANCEL_IN_TRANSIT }
+    }
+
     private fun leaveDuring(response: String, body: (Order) -> Flux<String>) {
         val order = Order()
         visits.open("POST /$response") { body(order) }.use {
@@ -151,5 +174,8 @@ internal open class CancelAfterResponseTest {
 
     private companion object {
         val MOMENT: Duration = Duration.ofMillis(100)
+
+        /** What is left of a new lease, after the margin for the drift of clocks. */
+        val FRESH_LEASE: Duration = Duration.ofMillis(29_698)
     }
 }
