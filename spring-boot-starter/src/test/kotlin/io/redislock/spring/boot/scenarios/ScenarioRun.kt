@@ -163,7 +163,7 @@ internal class ScenarioRun(private val scenario: Scenario, private val applicati
         check(!scenario.mustCommitFinishedWork() || committed.size == finished.size) {
             "An attempt has finished, but not committed"
         }
-        check(fate == Fate.CANCELLED && !retried || program.failure == null) { "It has failed: ${program.failure}" }
+        check((fate == Fate.CANCELLED && !retried) || program.failure == null) { "It has failed: ${program.failure}" }
     }
 
     private fun heldKeys() = (application.locks.holds() + application.locksOfHandles.holds()).map { it.key() }
