@@ -20,7 +20,8 @@ internal class ScenarioTest {
     @Test
     @Timeout(1, unit = TimeUnit.HOURS)
     fun workEndsAsTheGuideSays(log: CapturedOutput) = ScenarioApplication().use { application ->
-        val seeds = GeneratedTests.chooseSeeds(FIXED_SCENARIOS) union setOf(TIMEOUT_OF_A_JOB_AFTER_ITS_RESPONSE)
+        val seeds = GeneratedTests.chooseSeeds(FIXED_SCENARIOS) union
+            setOf(TIMEOUT_OF_A_JOB_AFTER_ITS_RESPONSE, FORGOTTEN_HANDLE_IN_A_STREAM_THAT_IS_CUT_OFF)
         val (quiet, eventful) = seeds.partition { Scenario.generate(it).isQuiet }
         val loggedAtStartup = FlushedLog.read(log).length
 
@@ -40,6 +41,7 @@ internal class ScenarioTest {
     private companion object {
         const val FIXED_SCENARIOS = 100
         const val TIMEOUT_OF_A_JOB_AFTER_ITS_RESPONSE = 289L
+        const val FORGOTTEN_HANDLE_IN_A_STREAM_THAT_IS_CUT_OFF = 694_580_177L
         const val SCENARIOS_AT_ONCE = 32
     }
 }

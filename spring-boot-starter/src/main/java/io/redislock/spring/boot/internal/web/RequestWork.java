@@ -79,7 +79,7 @@ final class RequestWork {
             if (disconnect != null) {
                 return;
             }
-            longest = running.stream().filter(entry -> entry.awaited && mayWait)
+            longest = running.stream().filter(entry -> entry.awaited && mayWait && !ended)
                     .max(Comparator.comparing(entry -> entry.work.expiry())).orElse(null);
             left = longest == null ? new Disconnect(null, Duration.ZERO)
                     : new Disconnect(cancel, longest.work.expiry());
