@@ -6,6 +6,7 @@ import io.redislock.spring.boot.transactions.ObservedDatabase
 import java.util.UUID
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.CopyOnWriteArrayList
+import java.util.concurrent.TimeoutException
 import java.util.concurrent.atomic.AtomicInteger
 import kotlinx.coroutines.reactor.awaitSingle
 import kotlinx.coroutines.reactor.mono
@@ -27,12 +28,13 @@ internal class ScenarioProgram(private val scenario: Scenario, private val appli
     val blockingFunctions = AtomicInteger()
     val proceed = CompletableFuture<String>()
     val timeout = CompletableFuture<String>()
+    val retry = CompletableFuture<Unit>()
 
     /** Completes when the pipeline has ended, or its cancel has returned. */
     val ended = CompletableFuture<Unit>()
 
-    @Volatile
-    var failure: Throwable? = null
+    /** The pipeline's error, and any but a timeout that was retried. */
+    val failures = CopyOnWriteArrayList<Throwable>()
 
     inner class Attempt(val item: Int) {
         val row = rows.incrementAndGet()
@@ -43,7 +45,7 @@ internal class ScenarioProgram(private val scenario: Scenario, private val appli
     }
 
     fun pipeline(): Flux<String> = underOuterLock(items())
-        .doOnError { failure = it }.onErrorComplete()
+        .doOnError { failures += it }.onErrorComplete()
         .doFinally { ended.complete(Unit) }
         .contextWrite { it.put(ObservedDatabase.Borrowed::class.java, connections) }
 
@@ -66,8 +68,11 @@ internal class ScenarioProgram(private val scenario: Scenario, private val appli
     private fun timed(item: Int): Mono<String> = when (scenario.event) {
         Event.TIMEOUT -> call(item).timeout(Mono.fromFuture(timeout, true))
         Event.TIMEOUT_AND_RETRY -> Mono.defer {
-            if (timeout.isDone) call(item) else call(item).timeout(Mono.fromFuture(timeout, true))
-        }.retry(1)
+            when {
+                timeout.isDone -> Mono.fromFuture(retry, true).flatMap { call(item) }
+                else -> call(item).timeout(Mono.fromFuture(timeout, true))
+            }
+        }.doOnError { if (it !is TimeoutException) failures += it }.retry(1)
         else -> call(item)
     }
 

@@ -35,6 +35,8 @@ internal class ScenarioRun(private val scenario: Scenario, private val applicati
     fun check() {
         if (scenario.moment == Moment.WAITING) {
             firstKeys.forEach { redis.set(it, "rival", SetArgs.Builder.px(Await.PATIENCE)) }
+        } else {
+            program.retry.complete(Unit)
         }
         try {
             atSite {
@@ -131,8 +133,11 @@ internal class ScenarioRun(private val scenario: Scenario, private val applicati
             return
         }
         await("the work is cancelled") { met.all { it.fate.isDone } }
-        if (scenario.event != Event.TIMEOUT_AND_RETRY) {
-            await("the pipeline is cancelled") { program.ended.isDone && waitingKeys().none { it in firstKeys } }
+        if (scenario.event != Event.TIMEOUT_AND_RETRY) await("the pipeline is cancelled", program.ended::isDone)
+        if (scenario.moment == Moment.WAITING) {
+            // Reactor can pass a cancel on late, and a retry would hide that the first call is still waiting.
+            await("the calls stop waiting") { waitingKeys().none { it in firstKeys } }
+            program.retry.complete(Unit)
         }
     }
 
@@ -158,12 +163,12 @@ internal class ScenarioRun(private val scenario: Scenario, private val applicati
             later.filter { item -> scenario.predictLaterItems() ?: program.attempts.any { it.item == item } }
         val cancelled = if (fate == Fate.CANCELLED && scenario.moment == Moment.WORKING) first.size else 0
         check(finished.map { it.item }.sorted() == expected && program.attempts.size == expected.size + cancelled) {
-            "The items $expected were to finish, and $cancelled to be cancelled: ${program.attempts}"
+            "The items $expected were to finish, and $cancelled to be cancelled. ${describeState()}"
         }
         check(!scenario.mustCommitFinishedWork() || committed.size == finished.size) {
             "An attempt has finished, but not committed"
         }
-        check((fate == Fate.CANCELLED && !retried) || program.failure == null) { "It has failed: ${program.failure}" }
+        check((fate == Fate.CANCELLED && !retried) || program.failures.isEmpty()) { describeState() }
     }
 
     private fun heldKeys() = (application.locks.holds() + application.locksOfHandles.holds()).map { it.key() }
@@ -172,8 +177,12 @@ internal class ScenarioRun(private val scenario: Scenario, private val applicati
         (application.locks.inUse().waiting() + application.locksOfHandles.inUse().waiting()).map { it.key() }
 
     private fun await(what: String, condition: () -> Boolean) = check(Await.within(PATIENCE, condition)) {
-        "Not in time: $what. Attempts: ${program.attempts}, failure: ${program.failure}"
+        "Not in time: $what. ${describeState()}"
     }
+
+    private fun describeState() = "Attempts: ${program.attempts}, failures: ${program.failures}, " +
+        "connections: ${program.connections.open.map { it.end }}, " +
+        "holds: ${application.locks.holds().filter { it.key().startsWith(program.siteKey) }}"
 
     private companion object {
         /** Less than the time that a disconnect or a leader's stop gives, so that a cancel at its end is too late. */
